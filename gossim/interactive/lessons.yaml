@@ -467,7 +467,7 @@
       start: {arm: gossip, values: {data: different, duration: "180"}}
       task: Set the slow worker to 5×.
       change: {values: {slowdown: "5"}}
-      shows: [timeline, cluster, alpha]
+      shows: [timeline, cluster, alpha, shares]
       answer: >-
         A gradient counts in proportion to its worker's weight α. Worker 7 rarely pushes, so it holds five times as much
         α as another worker, and its few gradients keep their fair share. Under pull gossip, a slow worker loses α

@@ -165,7 +165,8 @@ if (animation) {
     total.querySelectorAll("i").forEach((part, n) => { part.style.width = `${100 * parts[n]}%` })
     const [workers, messages, lost] = parts.map(part => part.toFixed(3))
     const sum = Number((parts[0] + parts[1] + parts[2]).toFixed(3))
-    total.lastChild.textContent = `Σα\u00a0=\u00a0${sum}: workers\u00a0${workers}, messages\u00a0${messages}, lost\u00a0${lost}`
+    const name = parts[2] > 0 ? "Σα\u00a0+\u00a0lost" : "Σα"
+    total.lastChild.textContent = `${name}\u00a0=\u00a0${sum}: workers\u00a0${workers}, messages\u00a0${messages}, lost\u00a0${lost}`
   }
 
   // The endpoints of the line between the edges of two discs with radii `first` and `second`.

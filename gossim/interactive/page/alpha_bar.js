@@ -17,6 +17,8 @@ export class AlphaBar {
     this.total = byId("total")
     this.total.hidden = this.element.hidden
     byId("sums").hidden = this.element.hidden || replay.trace.dim !== 1
+    const hasGradients = replay.gradientsAfter(Infinity).some(({gradients}) => gradients)
+    byId("shares").hidden = this.element.hidden || !hasGradients
     this.texts = [html("span"), html("span"), html("span")]
     const [held, flying, gone] = this.texts
     this.element.replaceChildren(
@@ -50,8 +52,18 @@ export class AlphaBar {
     const result = isBroken ? `${number(total, Math.abs(total - 1) < 0.01 ? 10 : 3)} ≠ 1` : "1"
     setText(this.total, `${lost > 0 ? "Σα + lost" : "Σα"} = ${result}`)
     this.total.classList.toggle("broken", isBroken)
+    if (!byId("shares").hidden) this.#showShares(count)
     if (byId("sums").hidden) return
     const [sum, weight] = [this.replay.weightedSum(count), held + inFlight]
     setText(byId("sums"), `Σαx / Σα = ${number(sum, 4)} / ${number(weight, 4)} = ${fixed(sum / weight, 2)}`)
+  }
+
+  /** Compare the number and the weight of the gradients of the worker that has computed the fewest. */
+  #showShares(count) {
+    const workers = this.replay.gradientsAfter(count)
+    const slowest = workers.reduce((least, each) => (each.gradients < least.gradients ? each : least))
+    const share = key => fixed((100 * slowest[key]) / workers.reduce((sum, each) => sum + each[key], 0) || 0, 0)
+    const text = `Worker ${workers.indexOf(slowest)}: ${share("gradients")}% of the gradients, ${share("weighted")}% of their weight`
+    setText(byId("shares"), text)
   }
 }

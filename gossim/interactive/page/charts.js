@@ -26,8 +26,9 @@ export class Charts {
   #firstView = "values"
 
   /** `seek` is called with a time when the user drags in a chart, and with whether the drag has ended. */
-  constructor(seek) {
+  constructor(seek, onView) {
     this.seek = seek
+    this.onView = onView
     const observer = new ResizeObserver(() => this.#run && this.#draw())
     for (const plot of document.querySelectorAll(".plot")) observer.observe(plot)
   }
@@ -38,11 +39,16 @@ export class Charts {
     this.#fixed = lesson.axes ?? {}
     this.#ranges = {}
     this.#firstView = [...(question?.shows ?? []), lesson.subject].find(part => part in VIEWS) ?? "values"
-    this.restoreView()
+    this.view = null
   }
 
-  restoreView() {
-    this.#view = this.#firstView
+  /** The view that the user has chosen instead of that of the question, or null. */
+  get view() {
+    return this.#view === this.#firstView ? null : this.#view
+  }
+
+  set view(key) {
+    this.#view = Object.hasOwn(VIEWS, key) ? key : this.#firstView
     if (this.#run) this.#draw()
   }
 
@@ -84,8 +90,8 @@ export class Charts {
 
   #viewButton(key, isChosen) {
     const onclick = () => {
-      this.#view = key
-      if (this.#run) this.#draw()
+      this.view = key
+      this.onView()
     }
     return html("button", {id: `view-${key}`, "aria-pressed": isChosen, onclick}, VIEWS[key].name)
   }

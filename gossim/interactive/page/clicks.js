@@ -8,6 +8,10 @@ const concerns = (click, workers) => click.workers.join() === workers.join()
 export const kindAt = (clicks, workers, time) =>
   clicks.find(click => concerns(click, workers) && isDuring(click, time))?.kind
 
+/** Whether a worker or a link has interventions that begin or end after a time. */
+export const hasLater = (clicks, workers, time) =>
+  clicks.some(click => concerns(click, workers) && Math.max(click.from_s, click.until_s ?? 0) > time)
+
 /**
  * Return the interventions after a click at `time`. A worker goes from normal to slow, to stopped, and back to normal.
  * A link is cut, or repaired. The click replaces all later ones on the same worker or link.

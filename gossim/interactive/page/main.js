@@ -1,8 +1,8 @@
 // Connect the parts of the page: every action changes the state, and every state is run and shown.
 
-import {afterClick} from "./clicks.js"
+import {afterClick, hasLater} from "./clicks.js"
 import {Controls} from "./controls.js"
-import {byId, html, rebuild, set} from "./dom.js"
+import {byId, html, rebuild, set, setText} from "./dom.js"
 import {Editor} from "./editor.js"
 import {showExport} from "./export.js"
 import {catalogue, isEmbedded} from "./host.js"
@@ -20,6 +20,13 @@ const NO_ENGINE = isEmbedded
     "and start gossim lab again."
 const NEEDS_TORCH =
   "The browser's engine runs only plain averaging and quadratics, in float64. Edit an algorithm in one of the lessons."
+const OVER = "The run is over. Move the time cursor back, and click again."
+const PARTLY_COMPUTED = "The run has been computed only up to here. Press “Compute more of it”, and click again."
+const STILL_RUNNING = "The rest of the run is still being computed. Click again in a moment."
+const REPLACES_LATER = "This click replaces the later ones on the same worker or link."
+const CHANGES_PAST =
+  "This click is left out, because it would change events that were already shown: with it, the whole run has to be " +
+  "simulated in another way. Move the time cursor to 0 s, and click again."
 
 // An arm's options for these controls are multiples of its own value, so they do not carry over to another arm.
 const RELATIVE_CONTROLS = ["rate", "bandwidth", "duration"]
@@ -27,7 +34,7 @@ const RELATIVE_CONTROLS = ["rate", "bandwidth", "duration"]
 const {lessons} = catalogue
 const main = document.querySelector("main")
 const runner = new Runner(catalogue)
-const stage = new Stage(click, updateLink, explainIfShown)
+const stage = new Stage(click, onRest, explainIfShown)
 const parts = new Parts(lessons, onSwitch)
 const controls = new Controls({setArm, setValue, setSeed: seed => change({seed})})
 const editor = new Editor({
@@ -39,9 +46,11 @@ const editor = new Editor({
 let state
 let progress
 let approvedCode = null // code runs only if the user has chosen to run exactly this text
-let shown = null // the last answer with a trace, and its code
+let shown = null // the last answer with a trace, its code, and the identity of its state
 let notes = []
 let canContinue = false
+let beforeClick = null // while the run of a click is awaited, the clicks of the run that is shown
+let noticeTime = null // the time at which the notice about a click was given
 let isExtended = false // whether the run gets the longest real time
 
 const currentLesson = () => lessons.find(lesson => lesson.name === state.lesson)
@@ -59,21 +68,32 @@ function isOnlyToWatch() {
   return Boolean(question) && Object.keys(question.change).length === 0
 }
 
-/** Show a state without a previous run. */
-function enter(newState, cursor = fromStart(), problems = []) {
+/** Show a state. Only the state `before`, if one is given, is shown in grey. */
+function enter(newState, cursor = fromStart(), problems = [], {view = null, before = null} = {}) {
+  forgetClick()
   state = newState
   progress = {prediction: null, isDone: false, missing: null, isShowable: false}
   notes = problems
   shown = null
   const lesson = currentLesson()
   stage.begin(lesson, state.question)
+  stage.charts.view = view
   parts.begin(lesson, state.question)
   showCode()
   editor.setOpen(state.code !== null || Boolean(lesson.questions[state.question]?.start?.editor))
   showTabs()
   main.classList.add("empty")
-  run(isOnlyToWatch() ? {...cursor, isPlaying: false} : cursor, problems)
+  const start = () => run(isOnlyToWatch() ? {...cursor, isPlaying: false} : cursor, problems)
+  if (before && lesson.subject !== "race") runInGrey(before, start)
+  else start()
   if (lesson.questions.length && !runner.hasServer) runner.browser?.start() // for a student who leaves the stored runs
+}
+
+function runInGrey(before, then) {
+  runner.run({lesson: currentLesson(), requests: [requestOf(before)], code: null, path: "run"}, ([{trace}]) => {
+    if (trace?.probes.time_s.length) stage.setPrevious(trace, before)
+    then()
+  })
 }
 
 /** Go to the start of a question. The browser's button Back returns from there. */
@@ -83,9 +103,11 @@ function visit(lesson, question = 0) {
   enter(startOf(lesson, question))
 }
 
-function change(changes, cursor = fromStart()) {
+/** Run a changed state from its start. */
+function change(changes) {
+  forgetClick()
   state = {...state, ...changes}
-  run(cursor)
+  run(fromStart())
 }
 
 function run(cursor, problems = []) {
@@ -102,21 +124,27 @@ function run(cursor, problems = []) {
   const path = isExtended ? "more" : "run"
   let isFirst = true
   runner.run({lesson, requests, code: asked.code, mayPreview: cursor.time === 0 && !isExtended, path}, answers => {
-    receive(answers, asked, isFirst ? cursor : continued(cursor), problems)
+    receive(answers, asked, isFirst && !cursor.follows ? cursor : continued(cursor), problems)
     isFirst = false
   })
 }
 
 /** Compute more of a run that has ended for lack of real time. */
 function more() {
-  run({...stage.player.cursor, isPlaying: false, isExtended: true})
+  run({...stage.player.cursor, isPlaying: false, isExtended: true, follows: true})
 }
 
 function updateLink(cursor = stage.player.cursor) {
-  writeLink(state, cursor, isExtended, parts.isSwitchedOn)
+  const display = {showsEverything: parts.isSwitchedOn, view: stage.charts.view, before: stage.previousState}
+  writeLink(state, cursor, {isExtended, ...display})
 }
 
-/** The cursor with which a longer trace replaces its preview. */
+function onRest() {
+  if (!beforeClick && stage.player.position.time !== noticeTime) tellAboutClick(null)
+  updateLink()
+}
+
+/** The cursor with which a longer trace replaces a shorter one, which may have been played meanwhile. */
 function continued(first) {
   const {cursor, end} = stage.player
   return {...cursor, isPlaying: cursor.isPlaying || (first.isPlaying && cursor.time >= end)}
@@ -130,8 +158,14 @@ function receive(answers, asked, cursor, problems) {
   const isRace = lesson.subject === "race"
   const question = lesson.questions[asked.question]
   const hasRun = Boolean(trace?.probes.time_s.length) && !(isRace && error)
-  canContinue = Boolean(answer.can_continue) && !runner.isBusy && !isExtended
-  if (canContinue && cursor.time > trace.end_s) return run({...cursor, isExtended: true}, problems)
+  const mayContinue = Boolean(answer.can_continue) && !runner.isBusy && !isExtended
+  if (mayContinue && cursor.time > trace.end_s) return run({...cursor, isExtended: true}, problems)
+  if (beforeClick) {
+    if (!hasRun) return refuseClick(`This click is left out. ${error?.message ?? ""}`)
+    if (cursor.time > 0 && !stage.keepsPast(trace)) return refuseClick(CHANGES_PAST)
+    cursor = {...cursor, isPlaying: stage.player.isPlaying}
+  }
+  canContinue = mayContinue
   notes = [...problems, ...(answer.notes ?? [])]
   byId("error").hidden = !error
   byId("error").textContent = error?.line ? `Line ${error.line} of the code: ${error.message}` : (error?.message ?? "")
@@ -140,12 +174,14 @@ function receive(answers, asked, cursor, problems) {
   editor.showOutput(asked.code === null ? {} : answer)
   controls.show(lesson, asked, answer.controls ? answer : (shown?.answer ?? {seed: 0, controls: []}))
   if (hasRun) {
-    shown = {answer, code: asked.code}
+    shown = {answer, code: asked.code, identity: identityOf(asked)}
     main.classList.remove("empty")
     if (isRace) stage.loadRace(answers, cursor)
-    else stage.load(trace, identityOf(asked), asked.clicks, cursor, !parts.showsEverything)
+    else stage.load(trace, asked, cursor, !parts.showsEverything)
     updateLink()
   }
+  beforeClick = null
+  stage.player.release()
   const isJudged = Boolean(question && hasRun && !error)
   progress.missing = isJudged ? missingFrom(asked, answer, lesson) : null
   progress.isShowable = isJudged && !progress.missing && trace.is_complete
@@ -188,7 +224,7 @@ function showPanels() {
 }
 
 function onSwitch() {
-  if (!parts.showsEverything) stage.charts.restoreView()
+  if (!parts.showsEverything) stage.charts.view = null
   updateLink()
   showPanels()
 }
@@ -246,10 +282,46 @@ function click(workers) {
   const wanted = currentLesson().questions[state.question]?.change.clicks ?? []
   const isTheTask = !progress.isDone && !state.clicks.length && wanted[0]?.workers.join() === workers.join()
   if (isTheTask && progress.prediction !== null) return change({clicks: wanted}) // later, it would have little effect
+
   const time = stage.clickTime
   const {isPlaying, end} = stage.player
-  if (time >= end) byId("over").hidden = false // until the cursor moves
-  else change({clicks: afterClick(state.clicks, workers, time)}, {time, isPlaying})
+  if (runner.isBusy && !beforeClick && !isShownRunAwaited()) return tellAboutClick(STILL_RUNNING)
+  if (time >= end) return tellAboutClick(canContinue ? PARTLY_COMPUTED : runner.isBusy ? STILL_RUNNING : OVER)
+  tellAboutClick(hasLater(state.clicks, workers, time) ? REPLACES_LATER : null, time)
+
+  beforeClick ??= {clicks: state.clicks, canContinue, isExtended, isShowable: progress.isShowable}
+  stage.player.hold()
+  state = {...state, clicks: afterClick(state.clicks, workers, time)}
+  run({time, isPlaying})
+}
+
+/** Whether the answer that is awaited only continues the run that is shown. */
+const isShownRunAwaited = () => shown?.identity === identityOf({...state, code: runningCode()})
+
+/** Go on with the run that is shown, without the clicks whose run has just arrived. */
+function refuseClick(reason) {
+  state = {...state, clicks: beforeClick.clicks}
+  canContinue = beforeClick.canContinue
+  isExtended = beforeClick.isExtended
+  progress.isShowable = beforeClick.isShowable
+  beforeClick = null
+  stage.player.release()
+  tellAboutClick(reason)
+  updateLink()
+  showPanels()
+}
+
+function forgetClick() {
+  beforeClick = null
+  stage.player.release(true)
+  tellAboutClick(null)
+}
+
+/** Show a notice, or none. It stays until the cursor is left at another time. */
+function tellAboutClick(text, time = stage.player.position.time) {
+  noticeTime = time
+  byId("about-click").hidden = text === null
+  setText(byId("about-click"), text ?? "")
 }
 
 function runCode(code) {
@@ -262,10 +334,10 @@ function useBuiltIn() {
 }
 
 function openLink() {
-  const {state: linked, cursor, showsEverything, problems} = readLink(lessons)
+  const {state: linked, cursor, showsEverything, problems, ...display} = readLink(lessons)
   parts.isSwitchedOn = showsEverything
   approvedCode = null
-  enter(linked, cursor ?? fromStart(), problems)
+  enter(linked, cursor ?? fromStart(), problems, display)
 }
 
 set(byId("reset"), {onclick: reset})

@@ -8,6 +8,7 @@ export class Player {
   isPlaying = false
   #replay = null
   #lastFrame = null
+  #deferred = null // the moves that were asked for while the player waits for another run
 
   /** `onMove` is called whenever the position changes, and `onRest` when it is left somewhere. */
   constructor(onMove, onRest) {
@@ -31,6 +32,20 @@ export class Player {
     return {time, count: isBetween ? count : undefined, isPlaying: this.isPlaying}
   }
 
+  /** Stay at this position until `release`, because what follows it is about to change. */
+  hold() {
+    this.#deferred ??= []
+  }
+
+  /** Go on, with the moves that were asked for meanwhile, unless they are `dropped`. */
+  release(dropped = false) {
+    const moves = this.#deferred ?? []
+    this.#deferred = null
+    if (dropped || !moves.length) return
+    for (const move of moves) move()
+    this.onRest()
+  }
+
   /** `replay` is a `Replay` or a `Race`. */
   load(replay, {time, count, isPlaying}) {
     this.#replay = replay
@@ -52,23 +67,31 @@ export class Player {
   seek(time) {
     if (!this.#replay) return
     this.isPlaying = false
+    if (this.#deferred) return this.#defer(() => this.seek(time))
     this.#move(this.#replay.positionAt(Math.min(Math.max(0, time), this.end)))
   }
 
-  /** Pause after the next event, or after the previous one. */
+  /** Pause after the next event, or after the previous one. Without a next event, the position stays. */
   step(direction) {
     if (!this.#replay?.trace.events.length) return
     this.isPlaying = false
-    const count = Math.min(Math.max(0, this.position.count + direction), this.#replay.trace.events.length)
-    this.#move({...this.#replay.positionAfter(count), isStep: true})
+    if (this.#deferred) return this.#defer(() => this.step(direction))
+    const count = Math.max(0, this.position.count + direction)
+    const hasEvent = count <= this.#replay.trace.events.length
+    this.#move(hasEvent ? {...this.#replay.positionAfter(count), isStep: true} : this.position)
     this.onRest()
+  }
+
+  #defer(move) {
+    this.#deferred.push(move)
+    this.#move(this.position)
   }
 
   #tick(now) {
     requestAnimationFrame(next => this.#tick(next))
     const seconds = Math.min(0.25, (now - (this.#lastFrame ?? now)) / 1000)
     this.#lastFrame = now
-    if (!this.isPlaying) return
+    if (!this.isPlaying || this.#deferred) return
     const speed = byId("speed").matches(".spare") ? 1 : Number(byId("speed").value)
     const time = Math.min(this.end, this.position.time + seconds * this.#replay.pace * speed)
     this.isPlaying = time < this.end

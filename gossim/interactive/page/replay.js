@@ -5,6 +5,7 @@ const HUES = [195, 335]
 
 const STEPS_PER_SECOND = 1.5
 const LONGEST_SECONDS = 60
+const ROUNDING = 1e-9
 
 /** The number of leading items of a sorted array whose key is at most `limit`. */
 export function countUpTo(items, limit, key = item => item) {
@@ -40,7 +41,12 @@ export class Replay {
   }
 
   #add(event, count) {
-    for (const {node, x, alpha} of event.nodes) this.histories[node].push({x, alpha, time: event.time_s, count})
+    for (const {node, x, alpha, terms} of event.nodes) {
+      const {gradients = 0, weighted = 0, alpha: earlierAlpha} = this.histories[node].at(-1)
+      const isStep = terms?.some(term => term.gradient)
+      const sums = isStep ? {gradients: gradients + 1, weighted: weighted + earlierAlpha} : {gradients, weighted}
+      this.histories[node].push({x, alpha, time: event.time_s, count, ...sums})
+    }
     for (const number of event.sent ?? []) this.messages[number].sent = count
     for (const fate of ["merged", "lost"]) {
       for (const number of event[fate] ?? [])
@@ -58,6 +64,11 @@ export class Replay {
     return {time: this.trace.events[count - 1]?.time_s ?? 0, count}
   }
 
+  /** Whether another trace has the same run up to a position. */
+  isStartOf(trace, {time, count}) {
+    return trace.end_s >= time && areClose(this.trace.events.slice(0, count), trace.events.slice(0, count))
+  }
+
   stateOf(node, count) {
     const history = this.histories[node]
     return history[countUpTo(history, count, state => state.count) - 1]
@@ -73,6 +84,14 @@ export class Replay {
     const event = this.trace.events[count - 1] ?? {alpha_in_flight: 0, alpha_lost: 0}
     const workers = Array.from({length: this.trace.workers}, (_, worker) => this.stateOf(worker, count).alpha ?? NaN)
     return {workers, inFlight: event.alpha_in_flight ?? NaN, lost: event.alpha_lost ?? NaN}
+  }
+
+  /** For each worker, the number of its gradients after some events, and the sum of its weight α at each of them. */
+  gradientsAfter(count) {
+    return this.histories.slice(0, this.trace.workers).map(history => {
+      const {gradients = 0, weighted = 0} = history[countUpTo(history, count, state => state.count) - 1]
+      return {gradients, weighted}
+    })
   }
 
   /** The value of a column at the last probe up to a time. */
@@ -94,6 +113,14 @@ export class Replay {
     const flying = this.messages.filter(({sent, ended}) => sent <= count && count < ended)
     return [...workers, ...flying].reduce((sum, {alpha, x}) => sum + (alpha ? alpha * x[0] : 0), 0)
   }
+}
+
+/** Whether two parts of traces are equal, apart from rounding errors. */
+function areClose(one, other) {
+  if (typeof one === "number" && typeof other === "number") return Math.abs(one - other) <= ROUNDING * (1 + Math.abs(one))
+  if (!(one && other && typeof one === "object" && typeof other === "object")) return one === other
+  const keys = Object.keys(one)
+  return keys.length === Object.keys(other).length && keys.every(key => areClose(one[key], other[key]))
 }
 
 /** The range of the finite values, which is widened if they are all equal. */

@@ -8,13 +8,16 @@ import {Graph} from "./graph.js"
 import {Player} from "./player.js"
 import {Race} from "./race.js"
 import {Replay} from "./replay.js"
+import {identityOf} from "./state.js"
 import {showStory} from "./story.js"
 
 export class Stage {
   #replay = null
   #race = null
   #previous = null
-  #identity = null
+  #state = null
+  /** The state of the run in grey, or null. */
+  previousState = null
   #hidesFuture = false
   #seen = 0 // the time up to which the charts show the run
 
@@ -29,27 +32,36 @@ export class Stage {
     this.charts = new Charts((time, isLast) => {
       this.player.seek(time)
       if (isLast) onRest()
-    })
+    }, onRest)
   }
 
   /** Make the next run the first of a lesson's question, without a previous one. */
   begin(lesson, index) {
-    this.#identity = null
-    this.#previous = null
+    this.#state = null
+    this.setPrevious(null, null)
     this.player.isPlaying = false
     this.#hidesFuture = lesson.questions.length > 0
     this.charts.begin(lesson, lesson.questions[index])
   }
 
-  /** Show a trace. The one before it stays in grey, unless it has the same `identity`; or the first, if it `keepsFirst`. */
-  load(trace, identity, clicks, cursor, keepsFirst) {
-    const isAnother = this.#identity !== null && identity !== this.#identity
-    if (isAnother && !(keepsFirst && this.#previous)) this.#previous = this.#replay
-    if (identity !== this.#identity) this.#seen = this.#hidesFuture ? 0 : Infinity
-    this.#identity = identity
+  /** Show the trace of a state in grey beside the next run. */
+  setPrevious(trace, state) {
+    this.#previous = trace && new Replay(trace)
+    this.previousState = state
+  }
+
+  /** Show the trace of a state. The run before it stays in grey if it is another; or the first, if it `keepsFirst`. */
+  load(trace, state, cursor, keepsFirst) {
+    const isAnother = this.#state === null || identityOf(state) !== identityOf(this.#state)
+    if (isAnother && this.#state && !(keepsFirst && this.#previous)) {
+      this.#previous = this.#replay
+      this.previousState = this.#state
+    }
+    if (isAnother) this.#seen = this.#hidesFuture ? 0 : Infinity
+    this.#state = state
     this.#race = null
     this.#replay = new Replay(trace)
-    this.graph = new Graph(byId("graph"), this.#replay, clicks, this.onClick)
+    this.graph = new Graph(byId("graph"), this.#replay, state.clicks, this.onClick)
     this.alphaBar = new AlphaBar(this.#replay)
     this.charts.load(this.#replay, this.#previous)
     setText(byId("facts"), factsOf(trace))
@@ -78,8 +90,12 @@ export class Stage {
     return Math.max(0, atCursor, afterShown) / perSecond
   }
 
+  /** Whether a trace has all the events that are shown, up to the cursor. */
+  keepsPast(trace) {
+    return this.#replay.isStartOf(trace, this.player.position)
+  }
+
   #show() {
-    byId("over").hidden = true
     if (this.#race) this.#race.show(this.player.position)
     else this.#showRun()
     this.onShow()

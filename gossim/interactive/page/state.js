@@ -2,7 +2,7 @@
 
 import {isEmbedded} from "./host.js"
 
-const OWN_KEYS = ["lesson", "question", "arm", "seed", "click", "code", "t", "everything"]
+const OWN_KEYS = ["lesson", "question", "arm", "seed", "click", "code", "t", "everything", "view", "before"]
 
 const CLICK = /^(slow|stop|cut)_(\d+(?:-\d+)?)_([\d.]+)(?:_([\d.]+))?$/
 
@@ -24,11 +24,19 @@ export const requestOf = ({lesson, arm, seed, values, clicks}) => ({lesson, arm,
 export const identityOf = state => JSON.stringify({...state, values: {...state.values, duration: undefined}})
 
 /**
- * Read a state, a cursor or null, and the switch "Show everything" from the URL. What it leaves out is as at the start
- * of its question.
+ * Read a state and its display from the URL: a cursor, the switch "Show everything", the view of the first chart, and
+ * the state of the run in grey. What the URL leaves out is null, or as at the start of its question.
  */
 export function readLink(lessons) {
   const link = new URLSearchParams(location.hash.slice(1))
+  const {state, problems} = parseState(link, lessons)
+  let before = link.has("before") ? parseState(new URLSearchParams(link.get("before")), lessons).state : null
+  if (before?.lesson !== state.lesson || before.code !== null) before = null
+  const cursor = parseCursor(link.get("t"))
+  return {state, cursor, showsEverything: link.get("everything") === "1", view: link.get("view"), before, problems}
+}
+
+function parseState(link, lessons) {
   const lesson = lessons.find(each => each.name === link.get("lesson")) ?? lessons[0]
   const question = Number(link.get("question") ?? 1) - 1
   const start = startOf(lesson, question in startsOf(lesson) ? question : 0)
@@ -47,12 +55,23 @@ export function readLink(lessons) {
     clicks: clicks.filter(Boolean),
     code: link.get("code"),
   }
-  return {state, cursor: parseCursor(link.get("t")), showsEverything: link.get("everything") === "1", problems}
+  return {state, problems}
 }
 
-/** Write a state to the URL. It has the cursor only while the run is paused. */
-export function writeLink(state, {time, count, isPlaying}, isExtended, showsEverything) {
+/** Write a state and its display to the URL. It has the cursor only while the run is paused. */
+export function writeLink(state, {time, count, isPlaying}, {isExtended, showsEverything, view, before}) {
   if (isEmbedded) return
+  const link = linkOf(state)
+  const moment = count === undefined ? time : `${time}_${count}`
+  if (!isPlaying) link.set("t", isExtended ? `${moment}_more` : moment)
+  if (showsEverything) link.set("everything", 1)
+  if (view) link.set("view", view)
+  if (before?.code === null) link.set("before", linkOf(before)) // code never runs without a click
+  if (state.code !== null) link.set("code", state.code)
+  history.replaceState(null, "", `#${link}`)
+}
+
+function linkOf(state) {
   const link = new URLSearchParams({lesson: state.lesson})
   if (state.question) link.set("question", state.question + 1)
   if (state.arm !== null) link.set("arm", state.arm)
@@ -61,11 +80,7 @@ export function writeLink(state, {time, count, isPlaying}, isExtended, showsEver
   for (const {kind, workers, from_s, until_s} of state.clicks) {
     link.append("click", [kind, workers.join("-"), from_s, ...(until_s == null ? [] : [until_s])].join("_"))
   }
-  const moment = count === undefined ? time : `${time}_${count}`
-  if (!isPlaying) link.set("t", isExtended ? `${moment}_more` : moment)
-  if (showsEverything) link.set("everything", 1)
-  if (state.code !== null) link.set("code", state.code)
-  history.replaceState(null, "", `#${link}`)
+  return link
 }
 
 function parseCursor(text) {

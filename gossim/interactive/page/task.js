@@ -38,7 +38,7 @@ function missingClicks({clicks}, {change, click_by_s: latest = 0}) {
   if (clicks.some(click => click.until_s != null || !wanted.some(each => isSame(click, each)))) {
     return "This run has a click that the task does not ask for. Press Reset."
   }
-  if (clicks.length < wanted.length) return "The click is still missing."
+  if (clicks.length < wanted.length) return "The click is still missing. It restarts the run, so that it takes effect from the start."
   const late = clicks.find(click => click.from_s > latest)
   return late ? `The click at ${late.from_s} s came too late to show its effect. Press Reset, and click at 0 s.` : null
 }

@@ -531,7 +531,7 @@ def test_a_click_after_the_end_keeps_the_earlier_ones_and_says_why(browser: Any)
             assert opened.page.get_by_text("The run is over").is_visible()
         assert opened.page.text_content("#worker-1 .badge") == "1: stopped"
         opened.page.press("#cursor", "Home")
-        assert opened.page.is_hidden("#over")
+        assert opened.page.is_hidden("#about-click")
 
 
 def assert_address_shows_the_same(browser: Any, opened: Page) -> None:

@@ -1,0 +1,213 @@
+"""The playground never changes what it has shown, unless the student goes back, or a task announces a restart."""
+
+from __future__ import annotations
+
+import random
+import re
+from contextlib import closing
+from urllib.parse import parse_qs, urlsplit
+
+import pytest
+
+import gossim
+from support.browser import CHROMIUM
+from support.playground_page import BUDGETS_S, Page, launched
+
+sync_api = pytest.importorskip("playwright.sync_api")
+
+pytestmark = [pytest.mark.system, pytest.mark.skipif(CHROMIUM is None, reason="Chromium is not installed")]
+
+WATCH = """async delay => {
+    const {Player} = await import("./player.js")
+    const {load} = Player.prototype
+    const rounded = (_, value) => (typeof value === "number" ? Number(value.toFixed(6)) : value)
+    const pastOf = (replay, count) => JSON.stringify(replay.trace.events.slice(0, count), rounded)
+    window.violations = []
+    window.loads = 0
+
+    let shown = null
+    Player.prototype.load = function (replay, cursor) {
+        const {count} = this.position
+        if (shown && this.position.time > 0 && pastOf(shown, count) !== pastOf(replay, count)) {
+            violations.push(`one of the first ${count} events has changed`)
+        }
+        shown = replay
+        loads++
+        load.call(this, replay, cursor)
+    }
+
+    const cursor = document.getElementById("cursor")
+    let latest = 0
+    const check = () => {
+        const time = Number(cursor.value)
+        if (time < latest - 1e-6) violations.push(`the clock has gone back from ${latest} to ${time}`)
+        latest = time
+    }
+    new MutationObserver(check).observe(document.getElementById("clock"), {childList: true})
+
+    const notice = document.getElementById("about-click")
+    window.reasons = []
+    const note = () => notice.textContent && reasons.push(notice.textContent)
+    new MutationObserver(note).observe(notice, {childList: true})
+
+    const fetchNow = window.fetch
+    window.fetch = async (...request) => {
+        const response = await fetchNow(...request)
+        await new Promise(resolve => setTimeout(resolve, delay))
+        return response
+    }
+}"""
+"""Records changes of the shown events, steps back of the clock, and notices. It delays the server by milliseconds."""
+
+TOGGLE = """() => {
+    const play = document.getElementById("play")
+    if (play.textContent !== "Replay") play.click()
+}"""
+
+
+@pytest.fixture(scope="module")
+def browser():
+    with sync_api.sync_playwright() as playwright, closing(launched(playwright)) as chromium:
+        yield chromium
+
+
+@pytest.fixture(scope="module")
+def lab():
+    with closing(gossim.lab("straggler")) as running:
+        yield running
+
+
+@pytest.fixture
+def page(browser, lab, monkeypatch):
+    monkeypatch.setitem(BUDGETS_S, "run", 0.5)
+    with closing(Page(browser, lab.url)) as opened:
+        yield opened
+
+
+def watch(page, fragment, delay_ms=0):
+    """Open a lesson, and then the state of `fragment`, so that the watcher sees its first run."""
+    page.open("lesson=sgd")
+    page.page.evaluate(WATCH, delay_ms)
+    page.page.evaluate("fragment => (location.hash = fragment)", fragment)
+    page.page.wait_for_function("() => loads > 0")
+    page.settle()
+
+
+def clicks_of(page):
+    return parse_qs(urlsplit(page.page.url).fragment).get("click", [])
+
+
+def press(page, selector):
+    page.page.dispatch_event(selector, "click")
+
+
+def clock_s(page):
+    return float(page.page.input_value("#cursor"))
+
+
+STATES = {
+    "push": "lesson=push_sum&question=5&latency=0.2",
+    "pull": "lesson=push_sum&question=5&arm=pull&latency=0.2",
+    "rounds": "lesson=rounds",
+    "allreduce": "lesson=straggler",
+    "gossip": "lesson=straggler&arm=gossip&slowdown=5",
+    "own_allreduce": "lesson=scenario&arm=allreduce",
+    "own_gossip": "lesson=scenario",
+}
+
+
+@pytest.mark.sample("0-pull-0", "1-allreduce-300", "2-rounds-300")
+@pytest.mark.parametrize("delay_ms", [0, 300])
+@pytest.mark.parametrize("state", STATES)
+@pytest.mark.parametrize("seed", range(3))
+def test_random_actions_never_change_the_past(page, seed, state, delay_ms):
+    draws = random.Random(f"{seed} {state}")
+    watch(page, f"{STATES[state]}&everything=1", delay_ms)
+    targets = page.page.locator("#graph [id^=worker-], #graph [id^=link-]").evaluate_all("all => all.map(it => it.id)")
+    workers = [name for name in targets if name.startswith("worker")]
+    favourites = [*draws.sample(workers, 2), *draws.sample(targets, 2)]  # so that a target gets several clicks
+
+    for _ in range(12):
+        before = clicks_of(page)
+        actions = draws.choices(["toggle", "step", "step", "wait", "click"], k=3)
+        if "click" in actions:  # only one, since further ones may undo it
+            actions = [action for action in actions if action != "click"]
+            actions.insert(draws.randint(0, len(actions)), "click")
+
+        has_reason = False
+        for action in actions:
+            if action == "toggle":
+                page.page.evaluate(TOGGLE)
+            elif action == "step":
+                press(page, "#forward")
+            elif action == "wait":
+                page.page.wait_for_timeout(draws.choice((50, 400)))
+            else:
+                press(page, f"#{draws.choice(favourites)}")
+                has_reason = page.page.is_visible("#about-click")
+        page.settle()
+
+        has_reason = has_reason or page.page.evaluate("reasons.splice(0).length > 0")
+        assert "click" not in actions or has_reason or clicks_of(page) != before, (actions, page.page.url)
+        assert page.page.evaluate("violations") == [], (actions, page.page.url)
+
+
+def test_a_step_without_a_next_event_stays_and_the_next_click_restarts_the_worker(page):
+    watch(page, "lesson=straggler&everything=1&t=10")
+    for _ in range(2):
+        page.click("#worker-1")
+    stopped_s = clock_s(page)
+    for _ in range(30):
+        press(page, "#forward")
+    assert clock_s(page) >= stopped_s >= 10
+    assert any(click.startswith("stop_1") for click in clicks_of(page))
+
+    page.click("#worker-1")
+    assert "stopped" not in page.page.text_content("#worker-1")
+    assert page.page.evaluate("violations") == []
+
+
+def test_a_task_says_beforehand_that_its_click_restarts_the_run(page):
+    page.open("lesson=push_sum&question=2")
+    page.click("#choice-1")
+    assert "restarts the run" in page.text(".task")
+
+
+def test_the_player_waits_at_a_click_until_its_run_arrives(page):
+    watch(page, "lesson=straggler&arm=gossip&everything=1&t=3", delay_ms=1500)
+    page.page.evaluate(TOGGLE)
+    press(page, "#worker-1")
+    clicked_s = clock_s(page)
+    page.page.wait_for_timeout(700)
+    assert clock_s(page) == clicked_s
+
+    page.settle()
+    page.page.wait_for_function(f"() => document.getElementById('cursor').value > {clicked_s + 0.2}")
+
+
+def test_a_click_at_the_end_of_a_partly_computed_run_points_to_more(page, monkeypatch):
+    monkeypatch.setitem(BUDGETS_S, "preview", 0.01)
+    monkeypatch.setitem(BUDGETS_S, "run", 0.02)
+    page.open("lesson=straggler&everything=1")
+    page.page.press("#cursor", "End")
+    page.click("#worker-1")
+    assert "Compute more of it" in page.text("#about-click")
+
+
+def test_the_address_keeps_the_view_and_the_grey_run(browser, page):
+    page.open("lesson=straggler&everything=1")
+    page.choose("slowdown", "5")
+    page.click("#view-plane")
+    with closing(Page(browser, page.url)) as other:
+        other.open(urlsplit(page.page.url).fragment)
+        assert other.page.get_attribute("#view-plane", "aria-pressed") == "true"
+        grey = [each.page.locator("#measure .before").get_attribute("d") for each in (page, other)]
+    assert grey[0] == grey[1]
+
+
+def test_the_page_shows_the_weight_of_the_gradients_of_a_straggler(page):
+    page.open("lesson=straggler&question=5&slowdown=5")
+    page.page.press("#cursor", "End")
+    worker, gradients, weight = map(int, re.findall(r"\d+", page.text("#shares")))
+    assert (worker, gradients) == (7, 3)
+    assert weight == pytest.approx(100 / 8, abs=3)
