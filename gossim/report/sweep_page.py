@@ -20,6 +20,9 @@ from ..plots.figure_files import render
 from .page import asset, with_code
 from .paper_tables import hyperparameter_table, result_table
 
+WITHOUT_SCRIPTS = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
+"""The content security policy of the page."""
+
 
 def sweep_page(results: SweepData, cells: Sequence[Cell]) -> str:
     """Return the report of a sweep. `cells` are its points, of which at least one has results."""
@@ -45,7 +48,8 @@ def _page(cells: Sequence[Cell], answer: str, figures: Mapping[str, Figure]) -> 
     file_names = FileNames([[scenario.to_data() for scenario in scenarios], [dict(cell.values) for cell in cells]])
     title = scenarios[0].shown_title or ", ".join(scenarios[0].arms)
     images = "".join(_image(name, figure) for name, figure in figures.items())
-    return Template(asset("sweep_page.html")).substitute(
+    return Template(asset("head.html") + asset("sweep_page.html")).substitute(
+        policy=WITHOUT_SCRIPTS,
         title=file_names.in_html(html.escape(title)),
         about=file_names.in_html(html.escape(_about(cells))),
         answer=with_code(file_names.in_html(answer)),
