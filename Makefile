@@ -45,7 +45,7 @@ CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: run lint quick test test-system release-check test-slow test-all fuzz kill docs playground notebooks gallery benchmark validation lock clean
+.PHONY: run lint quick test test-system release-check test-slow test-all fuzz laws kill docs playground notebooks gallery benchmark validation lock clean
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
@@ -101,6 +101,12 @@ MINUTES ?= 10
 SEED ?= 0
 fuzz: $(READY)
 	OMP_NUM_THREADS=1 $(BIN)/python tests/fuzz.py --minutes $(MINUTES) --seed $(SEED)
+
+# The laws on the scenarios of COUNT seeds, at a few seconds each.
+FIRST ?= 0
+COUNT ?= 100
+laws: $(READY)
+	OMP_NUM_THREADS=1 $(BIN)/python tests/laws.py --first $(FIRST) --count $(COUNT)
 
 # Runs and sweeps are killed at random points, TIMES times, and have to end in the same tables.
 TIMES ?= 100

@@ -66,10 +66,11 @@ def pytest_pycollect_makeitem():
 
 
 def _draw_for_release(cases):
-    """Mark one case of a function that would otherwise not run before a release. Each version draws again."""
-    if all(case.get_closest_marker("slow") and not case.get_closest_marker("release") for case in cases):
+    """Mark one of the slow cases of a function that would not run before a release. Each version draws again."""
+    left_out = [case for case in cases if case.get_closest_marker("slow") and not case.get_closest_marker("release")]
+    if left_out:
         digest = hashlib.sha256(f"{__version__} {cases[0].originalname}".encode()).digest()
-        cases[int.from_bytes(digest) % len(cases)].add_marker("release")
+        left_out[int.from_bytes(digest) % len(left_out)].add_marker("release")
 
 
 def _mark_slow(cases):

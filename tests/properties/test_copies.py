@@ -15,7 +15,8 @@ import gossim
 from gossim import ScenarioError
 from gossim.algorithms import ALGORITHMS, Capability, capabilities_of
 from support.commands import gossim_command
-from support.drawn_scenarios import drawn_with_accounts
+from support.drawn_parts import runnable
+from support.drawn_scenarios import drawn, pick
 
 pytestmark = pytest.mark.system
 
@@ -65,6 +66,9 @@ def outcome(data, name):
     warnings = [warning.replace(f"= {name}:", "").replace(f'= "{name}":', "") for warning in scenario.warnings]
     # That custom code ignores the graph or its weights is reported only after its run.
     warnings = [warning for warning in warnings if not re.match(r"topology\S* = \S+: has no effect", warning)]
+    # Custom code may later skip a round or begin an all-reduce, so these keys may always have an effect.
+    without_effect = r"timeout_s = \S+: has no effect|regroup_s = \S+: affects no arm"
+    warnings = [warning for warning in warnings if not re.search(without_effect, warning)]
     try:
         return warnings, gossim.run(scenario, quiet=True, executor="batched")  # a copy never gets NumPy
     except gossim.RunError as error:
@@ -78,7 +82,7 @@ def outcome(data, name):
 def test_a_copy_agrees_with_the_original_on_drawn_scenarios(seed, copies):
     random = np.random.default_rng(seed)
     for number in range(10):
-        data = drawn_with_accounts(random)
+        data = runnable(drawn(random, pick(random, sorted(set(ALGORITHMS) - {"phases"}))))
         algorithm = data["arms"]["arm"]["algorithm"]
         if number % 3 == 0:  # many algorithms then reject the scenario
             data["faults"] = [{"name": "crash", "workers": [0], "at_s": 0.2}]

@@ -153,7 +153,7 @@ PAIRS = {
     # Limits that are never reached.
     "safety_steps": (STRAGGLER, {}, until(time_s=6, steps=100_000)),
     "safety_time": (STRAGGLER, until(steps=24), until(steps=24, time_s=1000)),
-    "safety_steps_after_crash": (AFTER_CRASH, {}, until(time_s=6, steps=100_000)),
+    "safety_steps_after_crash": (AFTER_CRASH, until(time_s=6, steps=100), until(time_s=6, steps=100_000)),
     "safety_time_after_crash": (AFTER_CRASH, until(steps=24), until(steps=24, time_s=1000)),
     "safety_work_after_crash": (AFTER_CRASH, until(steps=24), until(steps=24, gradient_steps=10**6)),
     "safety_steps_beside_work": (BY_WORK | COSINE, {}, until(gradient_steps=24 * M, steps=10**5)),

@@ -53,4 +53,4 @@ def test_a_warning_names_the_cause_and_what_to_use_instead(name, condition, caus
     warnings = gossim.load(BASE | CONDITIONS[condition] | {"arms": arms}).warnings
     (warning,) = [warning for warning in warnings if cause in warning]
     assert instead in warning
-    assert not gossim.load(BASE | {"arms": arms}).warnings
+    assert not gossim.load(BASE | {"arms": {"arm": {"algorithm": example(name)}}}).warnings

@@ -33,7 +33,8 @@ import numpy as np
 import yaml
 
 from support.commands import ROOT
-from support.drawn_scenarios import drawn_with_accounts, pick
+from support.drawn_parts import runnable, with_files
+from support.drawn_scenarios import drawn, pick
 
 KINDS = ("valid", "mutated", "routes")
 CASES_AT_ONCE = 20
@@ -78,7 +79,7 @@ def mutated(random: np.random.Generator) -> bytes:
     if random.random() < 0.5:
         data = yaml12.read(pick(random, sorted((ROOT / "scenarios").glob("*.yaml"))).read_text())
     else:
-        data = copy.deepcopy(drawn_with_accounts(random))  # what is shared by all tests is not changed
+        data = with_files(drawn(random))
     if random.random() < 0.8:
         for _ in range(pick(random, (1, 1, 1, 2, 3))):
             data = _changed(random, data)
@@ -152,13 +153,9 @@ DIVERGED = 1e100
 
 def check_valid(random: np.random.Generator, folder: Path) -> Outcome:
     """Batched = reference = step by step = timing-only = a repetition; Σα = 1; time never decreases."""
-    from gossim.base.errors import ScenarioError
-    from gossim.scenario.scenario import Scenario
+    import gossim
 
-    try:
-        described = Scenario.parse(drawn_with_accounts(random), "fuzz")
-    except ScenarioError as error:
-        return Outcome("refused", str(error) if os.environ.get("FUZZ_SHOW") else None)
+    described = gossim.load(runnable(drawn(random)))
     arm, seed = described.arms["arm"], described.seed
     if not _check_executors(arm, seed, window=int(random.integers(1, 300))):
         return Outcome("never began")
@@ -221,11 +218,11 @@ def _trajectory(
 
     problem = build(arm.problem, arm.workers, seed, arm.precision, device_named("cpu"))
     if rounding:
-        exact, drawn = problem.gradient, torch.Generator().manual_seed(seed)
+        exact, generator = problem.gradient, torch.Generator().manual_seed(seed)
 
         def rounded(*arguments: Any) -> Any:
             found = exact(*arguments)
-            signs = torch.rand(found.shape, generator=drawn, dtype=found.dtype) - 0.5
+            signs = torch.rand(found.shape, generator=generator, dtype=found.dtype) - 0.5
             return found + 2 * torch.finfo(found.dtype).eps * found.abs().max() * signs
 
         problem.gradient = rounded  # type: ignore

@@ -19,6 +19,7 @@ from gossim.problems.partition import PARTITIONS
 from gossim.tables.columns import DERIVED, LATER, OPTIONAL
 from gossim.tables.columns import TABLES as ALL_TABLES
 from gossim.timing.network.network import SHARING
+from gossim.timing.settings import Settings
 
 TABLES = {name: columns for name, columns in ALL_TABLES.items() if name not in OPTIONAL}
 """Those of which every run has a file."""
@@ -54,3 +55,5 @@ __all__ = [
     "TOPOLOGIES",
     "USUAL_FIGURES",
 ]
+
+LIMITS = tuple(key for key in Settings.model_fields["until"].annotation.model_fields if key != "target")

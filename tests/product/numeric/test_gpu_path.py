@@ -13,8 +13,9 @@ from safetensors.torch import load_file
 from torch import nn
 
 import gossim
-from gossim import InputError, Scenario, ScenarioError
-from support.drawn_scenarios import drawn_with_accounts
+from gossim import InputError
+from support.drawn_parts import runnable
+from support.drawn_scenarios import drawn
 from support.engine import gradients_of, saved_activation_bytes
 from support.interrupted import NEVER, Stopped, table_bytes
 from support.scenarios import DIGITS, only_arm, scenario
@@ -210,8 +211,8 @@ def drawn_run(seed):
     """Return the results of a drawn scenario that is valid, and in which some worker survives."""
     random = np.random.default_rng(seed)
     while True:
-        with suppress(ScenarioError, gossim.RunError):
-            return gossim.run(Scenario.parse(drawn_with_accounts(random)))
+        with suppress(gossim.RunError):
+            return gossim.run(runnable(drawn(random)), device="cpu")
 
 
 @pytest.mark.slow
