@@ -190,6 +190,7 @@ SYNONYMS = {
     "non_iid": "dirichlet",
     "exponential": "expon",
     "noise": "gradient_noise",
+    "weights": "mixing",
     **dict.fromkeys(("dimension", "dimensions"), "dim"),
     **dict.fromkeys(("failures", "churn", "crashes"), "faults"),
     **dict.fromkeys(("nodes", "num_nodes", "num_workers", "world_size"), "workers"),

@@ -18,6 +18,7 @@ from .drawing.axes import is_positive, log_scale
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import band_note, by_steps, by_time, draw_lines
 from .drawing.panels import panel_row, single_panel
+from .drawing.rounding import shade_rounding
 from .names import as_text
 from .style import current_look, points, title
 
@@ -155,6 +156,7 @@ def _format_loss_axis(results: RunData, axes: Axes, measure: str) -> None:
     axes.set(ylabel=f"{measure.replace('_', ' ')} of the {scored_model(results)}{unit}")
     if measure == SUBOPTIMALITY or is_positive(axes):
         log_scale(axes)
+        shade_rounding(results, axes, measure)
 
     target = results.scenario.target
     goal = target.goal if target and target.measure == measure else None

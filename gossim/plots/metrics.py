@@ -17,6 +17,7 @@ from .drawing.axes import draw_goal, is_positive, log_scale
 from .drawing.layout import entries_of, finish_figure
 from .drawing.lines import band_note, by_time, draw_lines, with_phase_remark
 from .drawing.panels import panels
+from .drawing.rounding import shade_rounding
 from .losses import unit_of
 from .names import as_text
 from .style import title
@@ -90,6 +91,7 @@ def label_measure(results: RunData, axes: Axes, measure: str, label: str) -> Non
         axes.set_ylabel(f"{axes.get_ylabel()}\n({better} is better)")
     if better == "lower" and (measure == SUBOPTIMALITY or is_positive(axes)):
         log_scale(axes)
+        shade_rounding(results, axes, measure)
 
     if scenario.target is not None and scenario.target.measure == measure:
         goal = scenario.target.goal

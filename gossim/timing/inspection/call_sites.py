@@ -81,7 +81,7 @@ class CallSites:
         self._mistakes = mistakes
 
         # For each worker that has begun an iteration, its number of calls so far, by last crash and location.
-        self._occurrences: dict[int, Counter[tuple[int, Location]]] = {}
+        self._occurrences: dict[int, dict[tuple[int, Location], int]] = {}
         # By worker and location, the numbers of calls that whole iterations have had.
         self._calls_per_iteration: dict[tuple[int, Location], set[int]] = defaultdict(set)
         self._first_in_round: WeakKeyDictionary[object, Call] = WeakKeyDictionary()
@@ -106,7 +106,7 @@ class CallSites:
         for (crash_before_call, location), count in self._occurrences.get(worker, {}).items():
             if crash_before_call == last_crash:  # otherwise a crash has cut the iteration short
                 self._calls_per_iteration[worker, location].add(count)
-        self._occurrences[worker] = Counter()
+        self._occurrences[worker] = {}
 
     def here(self, worker: Caller, values: Sequence[Value]) -> Call:
         """Return the call that `worker` is making with these values, from the generator that calls this method."""
@@ -134,16 +134,22 @@ class CallSites:
         """Identify the current call from the Python stack, and count it."""
         lines = []
         frame = sys._getframe(2).f_back
-        while frame is not None and not str(frame.f_globals.get("__package__")).startswith("simpy"):
-            if not str(frame.f_globals.get("__package__")).startswith("gossim.timing"):  # these differ between workers
-                lines.append((frame.f_code, _positions(frame.f_code)[frame.f_lasti // 2]))
+        while frame is not None:
+            package = frame.f_globals.get("__package__") or ""
+            if not package.startswith("gossim.timing"):  # these frames differ between workers
+                if package.startswith("simpy"):
+                    break
+                code = frame.f_code
+                lines.append((code, _positions(code)[frame.f_lasti // 2]))
             frame = frame.f_back
         location = tuple(lines)
 
         last_crash = NEVER_CRASHED if worker.crashed_at is None else worker.crashed_at
-        counts = self._occurrences.get(worker.index, Counter())  # without gradients, nothing delimits an iteration
-        site = Site(location, min(counts[last_crash, location], MAX_OCCURRENCE), scalars)
-        counts[last_crash, location] += 1
+        counts = self._occurrences.get(worker.index, {})  # without gradients, nothing delimits an iteration
+        key = last_crash, location
+        earlier = counts.get(key, 0)
+        counts[key] = earlier + 1
+        site = Site(location, min(earlier, MAX_OCCURRENCE), scalars)
         return Call(last_crash, worker.index, site)
 
     def returned(self, worker: int, result: Value) -> None:

@@ -41,11 +41,11 @@ def test_the_overview_and_the_report_show_the_winner_of_a_timing_only_run(tmp_pa
 def test_a_title_gives_the_goodput_or_the_share_of_discarded_gradients(figure, algorithm, share):
     """The fast workers take 120 steps. The slow one begins a gradient after every first, fourth or second of theirs.
 
-    The goodput of "saving" is 100% until its only checkpoint, which takes 0.5 s of the 4 s.
+    The goodput of "saving" is 40% until its only checkpoint, which takes 0.5 s of the 4 s.
     """
     restart = {"checkpoint_every_s": 2.5, "save_s": 0.5, "load_s": 0}
     arms = {"saving": {"algorithm": "allreduce", "restart": restart}, "quick": algorithm}
-    goodput = ": goodput 87.5%; computing includes discarded work" if figure == "time_shares" else ""
+    goodput = ": goodput 35.0%; computing includes discarded work" if figure == "time_shares" else ""
     titles = [axes.get_title() for axes in gossim.run(TIMING | {"arms": arms, "repeats": 2}).plot(figure).axes]
     assert titles == [f"saving{goodput}", f"quick\n{share:.0%} of gradients discarded"]
 
