@@ -1,7 +1,8 @@
 """How the default probes change a speedup: `python -m benchmarks.probes`. It needs Fashion-MNIST.
 
 Each arm is recorded once with a probe at every step. Its times to many targets are then read from these curves, both at
-all steps and only at the times of the default probes for several horizons.
+all steps and only at the times of the default probes for several horizons. The confidence interval that gossim prints
+for the default probes is compared with the speedup from all steps.
 """
 
 from __future__ import annotations
@@ -13,6 +14,9 @@ import numpy as np
 import pandas as pd
 
 import gossim
+from gossim.analysis.comparisons.significance import Times, compare_times
+from gossim.analysis.measures.target import resolution_s
+from gossim.timing.settings.probe_grid import ProbeGrid
 
 STEP_S = 0.1
 EPOCHS = (4, 10, 40)
@@ -49,15 +53,16 @@ DENSE = {
 }
 
 
-def median_time_s(curves: pd.DataFrame, times_s: np.ndarray, goal: float) -> float:
-    """Return the median time to a goal with probes at `times_s`. `curves` has a column for each seed."""
+def times_to(curves: pd.DataFrame, times_s: np.ndarray, goal: float) -> np.ndarray:
+    """Return the time of each seed to a goal with probes at `times_s`. `curves` has a column for each seed."""
     times_s = times_s[times_s <= curves.index[-1]]
     is_met = curves.reindex(times_s + 1e-6, method="ffill").to_numpy() <= goal
-    return float(np.median(np.where(is_met.any(axis=0), times_s[is_met.argmax(axis=0)], math.inf)))
+    return np.where(is_met.any(axis=0), times_s[is_met.argmax(axis=0)], math.nan)
 
 
-def speedups(probes: pd.DataFrame, times_s: np.ndarray) -> np.ndarray:
-    """Return gossip's speedup for each target."""
+def speedups(probes: pd.DataFrame, grid: ProbeGrid, count: int) -> pd.DataFrame:
+    """Return gossip's speedup for each target, and its printed interval, with the first `count` probes of a grid."""
+    times_s = np.array([grid.time_s(number) for number in range(count)])
     found = []
     for measure in ("test_loss", "error"):
         curves = {
@@ -65,9 +70,17 @@ def speedups(probes: pd.DataFrame, times_s: np.ndarray) -> np.ndarray:
         }
         easiest, hardest = curves["gossip"].cummin().median(axis=1).iloc[TARGET_STEPS]
         for goal in np.linspace(easiest, hardest, TARGETS):
-            slow_s, fast_s = (median_time_s(curves[arm], times_s, goal) for arm in ("allreduce", "gossip"))
-            found.append(slow_s / fast_s)
-    return np.array(found)
+            arrivals_s = (times_to(curves[arm], times_s, goal) for arm in ("allreduce", "gossip"))
+            slow, fast = (Times(each, resolution_s(grid, pd.Series(each)), math.inf) for each in arrivals_s)
+            found.append(compare_times(slow, fast))
+    return pd.DataFrame(found)
+
+
+def coverage(default: pd.DataFrame, dense: pd.Series) -> str:
+    """Return how many of the printed intervals contain the speedup from a probe at every step."""
+    is_printed = default["low"].notna()
+    contains = dense.between(default["low"], default["high"])
+    return f"{contains.sum()} of {is_printed.sum()}"
 
 
 def print_table() -> None:
@@ -75,13 +88,13 @@ def print_table() -> None:
     for name, changes in CLUSTERS.items():
         scenario = gossim.load(SCENARIO).override(changes)
         probes = gossim.run(scenario.override(DENSE), quiet=True).probes.eval("error = 1 - test_accuracy")
-        dense = speedups(probes, np.arange(0, probes["time_s"].max(), STEP_S))
+        dense = speedups(probes, ProbeGrid(STEP_S), round(probes["time_s"].max() / STEP_S))["estimate"]
+
         cells = []
         for epochs in EPOCHS:
-            grid = scenario.override({"until.epochs": epochs}).probe.grid
-            ratios = speedups(probes, np.array([grid.time_s(number) for number in range(200)])) / dense
-            low, middle, high = np.quantile(ratios, [0.05, 0.5, 0.95])
-            cells.append(f"{middle:.2f} ({low:.2f} to {high:.2f}) |")
+            default = speedups(probes, scenario.override({"until.epochs": epochs}).probe.grid, 200)
+            low, middle, high = np.quantile(default["estimate"] / dense, [0.05, 0.5, 0.95])
+            cells.append(f"{middle:.2f} ({low:.2f}–{high:.2f}); {coverage(default, dense)} |")
         print(f"| {name} |", *cells, flush=True)
 
 

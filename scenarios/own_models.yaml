@@ -6,7 +6,7 @@
 title: The workers' own models can be much worse than their mean
 repeats: 5
 until: {time_s: 60}
-target: {validation_loss: 0.6}
+target: {validation_loss: 0.7}
 workers: 10
 problem:
   model: {name: logistic}
@@ -19,7 +19,7 @@ topology: ring
 probe: {every_s: 0.25, thin_after: 12, train_samples: 100, own_models: true, own_models_sample: 3}
 arms:
   dpsgd: {algorithm: {name: dpsgd, local_steps: 10}}
-  dpsgd_for_own: {algorithm: {name: dpsgd, local_steps: 10}, optimizer: {learning_rate: 0.4}}
+  dpsgd_for_own: {algorithm: {name: dpsgd, local_steps: 10}, optimizer: {learning_rate: 0.28}}
   allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 2.8}}
   dpsgd_iid:
     algorithm: {name: dpsgd, local_steps: 10}

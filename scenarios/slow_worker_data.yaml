@@ -2,7 +2,7 @@
 # who waits, and "share of slow" shows how much the slow worker's gradients count. `allreduce` is fair, but waits.
 # `backup`, `gosgd_pull` and `adpsgd` do not wait, but neglect the slow worker's digits. `gosgd_push` is fair without
 # waiting, because the slow worker collects the weight α, but it is not fast. `balanced` gives the slow worker a smaller
-# batch, so it is both fair and fast. Each arm has the learning rate that `gossim tune` chose on eight separate seeds.
+# batch, so it is both fair and fast. Each arm has the learning rate that was about fastest on eight separate seeds.
 title: The slow worker has its own data
 repeats: 8
 until: {time_s: 100}
@@ -22,7 +22,7 @@ arms:
   gosgd_pull: {algorithm: {name: gosgd_pull, pull_probability: 0.5}, optimizer: {learning_rate: 3.2}}
   gosgd_push: {algorithm: {name: gosgd_push, push_probability: 0.5}}
   adpsgd: {algorithm: {name: adpsgd}}
-  allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 3.2}}
+  allreduce: {algorithm: {name: allreduce, collective: direct}, optimizer: {learning_rate: 4.5}}
   backup:
     algorithm: {name: allreduce, collective: direct, backup: 1, stop: false}
     optimizer: {learning_rate: 0.2}

@@ -1,9 +1,9 @@
 # Worker 0 of ten always sends its initial parameters. Measures are taken over the others. In `averaging_stuck` they all
 # end at its value, 0, instead of their mean, 50: see the figure `mean_error`. The other arms train on two digits per
 # worker. Look at the figure `loss`: with the mean, the stuck worker stalls learning. Robust rules help, but the median
-# learns slowly even if nobody is faulty, unless the data are IID. In accuracy, only the trimmed mean beats the mean.
+# learns slowly even if nobody is faulty, unless the data are IID. Only the trimmed mean raises the accuracy clearly.
 # Each arm has its best learning rate of 0.1, 0.3, 1 and 3, by the final test loss on the seeds 10 and 11. At 10, the
-# median on two digits per worker is unstable, and ends between 0.6 and 1.7. The clipping radius is not tuned.
+# median on two digits per worker ends at 0.53, three times the loss of the mean. The clipping radius is not tuned.
 title: One stuck worker, and what robust mixing costs on non-IID data
 repeats: 5
 until: {time_s: 20}

@@ -166,8 +166,8 @@ def test_invalid_settings_are_rejected(sections, words):
         scenario(**sections)
 
 
-@pytest.mark.parametrize(("name", "lost_s"), [("gosgd_push", 10), ("allreduce", 10 + 3 * 9.5)])
-def test_waiting_for_a_failed_worker_does_not_count_as_goodput(name, lost_s):
+@pytest.mark.parametrize(("name", "steps"), [("gosgd_push", 3 * 25 + 4 + 10), ("allreduce", 4 * 4 + 3 + 4 * 10)])
+def test_waiting_for_a_failed_worker_does_not_count_as_goodput(name, steps):
     faults = [
         {"name": "crash", "workers": [0], "at_s": 4.5, "back_after_s": 10, "parameters": "kept"},
         {"name": "failures", "mean_time_to_failure_s": 1e12, "repair_s": 1},
@@ -180,4 +180,4 @@ def test_waiting_for_a_failed_worker_does_not_count_as_goodput(name, lost_s):
         until={"time_s": 25},
         problem=None,
     )
-    assert gossim.run(settings).probes["goodput"].iloc[-1] == pytest.approx(1 - lost_s / 100)
+    assert gossim.run(settings).probes["goodput"].iloc[-1] == pytest.approx(steps / 100)

@@ -157,7 +157,7 @@ def test_schedulers_apply_and_stay_unchanged(name, kind):
     model = network()
     pair = make(model)
     before = pickle.dumps([each.state_dict() for each in (model, *pair)])
-    assert_trains_as(scenario(model, pair), plain_loop(model, make))
+    assert_trains_as(scenario(model, (*pair, "step")), plain_loop(model, make))
     assert pickle.dumps([each.state_dict() for each in (model, *pair)]) == before
 
 
@@ -175,9 +175,9 @@ def test_a_scheduler_can_step_once_per_epoch(kind):
         model = network()
         optimizer = grouped(kind, model)
         section = {"name": (optimizer, lr_scheduler.StepLR(optimizer, step_size)), "schedule": schedule}
-        return list(gossim.run(scenario(model, section, batch_size=25)).probes["test_loss"])
+        return list(gossim.run(scenario(model, section, batch_size=20)).probes["test_loss"])
 
-    assert losses(1, every="epoch") == losses(3)  # a share has 60 samples
+    assert losses(1, every="epoch") == losses(3, every="step")  # a share has 60 samples
 
 
 def scheduled(make, steps, **schedule):
@@ -186,27 +186,10 @@ def scheduled(make, steps, **schedule):
     return scenario(model, {"name": (optimizer, make(optimizer)), "schedule": schedule}) | {"until": {"steps": steps}}
 
 
-@pytest.mark.parametrize(
-    ("make", "collapse"),
-    [
-        (partial(lr_scheduler.StepLR, step_size=3), 3),
-        (partial(lr_scheduler.CosineAnnealingLR, T_max=5), 4),
-        (partial(lr_scheduler.LambdaLR, lr_lambda=lambda step: [0, 0.5, 1, 0.5, 0.05][min(step, 4)]), 4),
-    ],
-)
-def test_a_scheduler_that_collapses_early_must_state_its_unit(make, collapse):
-    steps = 3 * collapse
-    with pytest.raises(InputError, match=f'after {collapse} of {steps} steps.*scheduler, "epoch".*scheduler, "step"'):
-        gossim.load(scheduled(make, steps))
-    assert "scheduler" not in str(gossim.load(scheduled(make, steps - 1)).warnings)
-    for every in ("step", "epoch"):
-        gossim.load(gossim.load(scheduled(make, steps, every=every)).to_data())
-
-
 @pytest.mark.parametrize(("command", "grid"), [(gossim.run, "vary"), (gossim.sweep, "over"), (gossim.tune, "over")])
-def test_a_collapse_at_a_later_value_is_rejected_before_any_work(command, grid, tmp_path):
+def test_a_scheduler_without_every_is_rejected_before_any_work(command, grid, tmp_path):
     described = scheduled(partial(lr_scheduler.StepLR, step_size=3), 6)
-    with pytest.raises(InputError, match="falls to a tenth"):
+    with pytest.raises(InputError, match="state when the StepLR steps"):
         command(described, out=tmp_path / "out", **{grid: {"until.steps": [6, 60]}})
     assert not (tmp_path / "out").exists()
 

@@ -117,11 +117,19 @@ PARTITIONED = {
 
 
 @pytest.mark.system
-def test_advice_simulates_a_late_partition():
-    advice = gossim.advise(PARTITIONED | {"until": {"time_s": 800}}, seeds=3, quiet=True)
+def test_advice_simulates_a_late_partition(tmp_path):
+    advice = gossim.advise(PARTITIONED | {"until": {"time_s": 800}}, seeds=3, out=tmp_path / "advice", quiet=True)
     assert advice.frame().loc["allreduce", "time_s"] == pytest.approx(800 / 600, rel=0.01)
 
 
 def test_advice_on_scheduled_changes_needs_a_length():
     with pytest.raises(gossim.InputError, match=r"until\.time_s"):
         gossim.advise(PARTITIONED, quiet=True)
+
+
+def test_the_screen_defines_the_goodput_unless_a_stored_run_means_another():
+    faults = [{"name": "failures", "mean_time_to_failure_s": 200, "repair_s": 2}]
+    new, stored = (run("allreduce", {"bandwidth_bytes_per_s": 1000}, until={"time_s": 9}, faults=faults) for _ in "ab")
+    del stored.manifest["runs"][0]["observed"]["timed_steps"]
+    assert "The goodput is" in str(new)
+    assert "The goodput is" not in str(stored)

@@ -425,3 +425,8 @@ def test_a_phase_gets_the_default_probability_of_an_arm():
     push, pull = (phase.algorithm for phase in scenario.arms["arm"].algorithm.phases)
     assert (push.push_probability, pull.pull_probability) == (0.5, 0.5)
     assert any("push_probability = 0.5" in warning for warning in scenario.warnings)
+
+
+def test_a_list_of_names_is_told_the_right_form():
+    with pytest.raises(gossim.InputError, match=r"phases: \[\{algorithm: dpsgd, until: \{steps: 100\}\}, "):
+        scenario_of({"name": "phases", "phases": ["dpsgd", "allreduce"]})

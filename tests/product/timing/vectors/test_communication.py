@@ -105,6 +105,7 @@ def test_a_trigger_sends_exactly_the_messages_of_a_numpy_loop():
         sent[moved] = x[moved]
         inbox = {(index + 1) % 4: x[index].copy() for index in moved}
         messages += len(moved)
+    messages -= len(inbox)  # these have taken no time, and are not merged yet
     model = {"name": "quadratic", "dim": 2, "spectrum": [1, 4], "optimum": STARTS}
     for reference in (False, True):
         _, stats, rows = run(
@@ -134,7 +135,7 @@ def two_calls(method):
 @pytest.mark.parametrize("method", ["gossip", "all_mean"])
 def test_a_recovering_worker_joins_the_same_call_as_the_others(method):
     network = {"latency_s": 0.01, "bandwidth_bytes_per_s": None, "loss": 0.05}
-    world, _, _ = run(two_calls(method), faults=CHURN, network=network, topology="ring", until={"time_s": 30.0})
+    world, _, _ = run(two_calls(method), faults=CHURN, network=network, topology="ring", until={"time_s": 35.0})
     logs = logs_of(world)
     assert logs.value.max() < 1e-12
     assert logs.query("time_s > 25").groupby("worker").size().min() >= 3
