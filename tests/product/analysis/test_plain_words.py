@@ -59,10 +59,11 @@ def test_a_value_that_diverges_is_not_called_best():
 
 
 def test_a_misplaced_key_gets_a_path_that_works():
-    scenario = QUADRATIC | {"arms": {"gossip": {"algorithm": {"name": "dpsgd", "weights": "lazy"}}}}
+    on_a_star = QUADRATIC | {"topology": "star"}
+    scenario = on_a_star | {"arms": {"gossip": {"algorithm": {"name": "dpsgd", "weights": "lazy"}}}}
     with pytest.raises(gossim.InputError, match=r"'arms\.gossip\.topology\.mixing'"):
         gossim.load(scenario)
-    gossim.load(QUADRATIC | {"arms": {"gossip": "dpsgd"}}).override({"arms.gossip.topology.mixing": "lazy"})
+    gossim.load(on_a_star | {"arms": {"gossip": "dpsgd"}}).override({"arms.gossip.topology.mixing": "lazy"})
 
     one_arm = gossim.load(QUADRATIC | {"arms": [{"name": "local_sgd", "period": 4}]})
     with pytest.raises(gossim.InputError, match=r"'arms\.local_sgd\.algorithm\.period'"):

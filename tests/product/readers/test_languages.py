@@ -30,6 +30,8 @@ def lines(row, first=0):
         ("step time_ms", "{} 250", 0.25),
         ("step time (ms)", "{} 250", 0.25),
         ("step time", "{} 0.25", 0.25),
+        ("step time", "{} 250ms", 0.25),
+        ("step time_ms", "1   250", 0.25),
         ("step time", "0.25", 0.25),
         ("time (ms)", "1 250", 1.25),
         ("time ms", "1 250", 1.25),
@@ -42,10 +44,25 @@ def test_a_header_has_as_many_names_as_its_rows_have_numbers(tmp_path, header, r
     assert step_s(tmp_path, table(header, row)) == pytest.approx(expected_s)
 
 
-@pytest.mark.parametrize("header", ["step time_ms", "step time (ms)", "step ms"])
+@pytest.mark.parametrize("header", ["step time_ms", "step time (ms)", "step ms", "step time in ms"])
 def test_rows_that_fit_both_one_column_and_two_are_refused(tmp_path, header):
     with pytest.raises(gossim.InputError, match="may be one number or 2"):
         step_s(tmp_path, table(header, "{} 250", first=1))
+
+
+def test_a_unit_belongs_to_the_name_before_it(tmp_path):
+    text = table("Schritt Zeit (ms) Verlust", "{} 250 2.5")
+    assert step_s(tmp_path, text, column="Zeit (ms)") == pytest.approx(0.25)
+    with pytest.raises(gossim.InputError, match="Zeit"):
+        step_s(tmp_path, text, column="Zeit")
+
+
+@pytest.mark.parametrize("name", ["time ?s", "time ┬╡s", "time_┬╡s"])
+def test_the_option_unit_replaces_a_garbled_one(tmp_path, name):
+    text = table(f"step,{name}", "{},250000")
+    with pytest.raises(gossim.InputError, match="garbled"):
+        step_s(tmp_path, text, column=name)
+    assert step_s(tmp_path, text, column=name, unit="us") == pytest.approx(0.25)
 
 
 @pytest.mark.parametrize("space", [" ", "\xa0", "\u2009", "\u202f", "\u3000", "\t"])

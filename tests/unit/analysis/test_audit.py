@@ -106,7 +106,7 @@ class Audit:
         frame = next(
             part.table
             for part in answer_sections(compare_results(self.results), 80)
-            if part.table and part.table.headings[0] != "steps per s\nbefore"
+            if part.table and part.table.headings[0] != "steps/s, all\nworkers before"
         ).frame()
         self.check_values(frame.filter(regex=f"^{self.names.heading}").iloc[:, 0].map(number_in))
         if self.is_slower:

@@ -90,7 +90,7 @@ MEDIANS = {
     "Σα": median("alpha_sum"),
     "sent [kB]": median("bytes_sent", 1e-3),
     "acc. [%]": median("test_accuracy", 100),
-    "steps per s before": lambda run, arm: [run.rate_between(arm, 0, run.outages[0][0])],
+    "steps/s, all workers before": lambda run, arm: [run.rate_between(arm, 0, run.outages[0][0])],
     "during": lambda run, arm: [run.rate_between(arm, *run.outages[0])],
     "consensus distance at 1.87 s": distance_before(0),
     "at 3.23 s": distance_before(1),

@@ -55,8 +55,8 @@ def test_an_overloaded_arm_wins_no_timing_race():
     fast = sending([0, 0, 0, 0, 200], gradient_steps=[0, 30, 60, 90, 120])
     slow = sending([0, 0, 0, 0, 0], "bee", entry={}, gradient_steps=[0, 3, 6, 9, 12])
     assert screen(TIMING, fast, slow).startswith(
-        'The arm "bee" takes 3 gradient steps per second. '
-        'Another arm has the best median: "ant" takes 30 gradient steps per second, but it overloads a link.'
+        'The arm "bee" takes 3 gradient steps per second, summed over all workers. Another arm has the best median: '
+        '"ant" takes 30 gradient steps per second, summed over all workers, but it overloads a link.'
     )
 
 
