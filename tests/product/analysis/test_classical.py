@@ -85,7 +85,7 @@ def test_a_round_with_backup_workers_lasts_an_order_statistic(backup):
 
     waits_s = 1 / np.arange(backup + 1, 9)
     relative_error = np.linalg.norm(waits_s) / math.sqrt(1000 * waits_s.sum())
-    assert printed_column(results, "per s")["a"] == pytest.approx((8 - backup) / waits_s.sum(), rel=5 * relative_error)
+    assert printed_column(results, "all workers")["a"] == pytest.approx((8 - backup) / waits_s.sum(), rel=5 * relative_error)
 
 
 @pytest.mark.parametrize(("size_bytes", "winner"), [(10**3, "parameter_server"), (10**5, "tree"), (10**6, "ring")])
@@ -101,7 +101,7 @@ def test_the_fastest_collective_depends_on_the_message_size(size_bytes, winner):
     results = run(scenario, network=network, arms={name: allreduce(collective=name) for name in times_s})
 
     expected = {name: 16 / (0.01 + time_s) for name, time_s in times_s.items()}
-    assert printed_column(results, "per s") == pytest.approx(expected, rel=PRINTED)
+    assert printed_column(results, "all workers") == pytest.approx(expected, rel=PRINTED)
     assert screen(results).startswith(f'The arm "{winner}"')
 
 
@@ -189,7 +189,7 @@ def test_the_best_checkpoint_interval_is_that_of_youngs_formula():
 
     # A run that ends by steps has as many useful steps as it was asked for.
     expected = (2 * 2000 / results.summary()["time_s"]).to_dict()
-    assert printed_column(results, "steps/s") == pytest.approx(expected, rel=PRINTED)
+    assert printed_column(results, "all workers") == pytest.approx(expected, rel=PRINTED)
     assert [drawn_curves(results, "overview")[arm][-1] for arm in expected] == [2 * 2000] * 3
 
 
@@ -200,7 +200,7 @@ def test_the_details_compare_checkpoint_intervals_as_the_table_does():
 
     standings = results.standings()
     assert list(standings.index) == ["every_100", "every_10"]
-    assert standings["median"].to_dict() == pytest.approx(printed_column(results, "steps/s"), rel=PRINTED)
+    assert standings["median"].to_dict() == pytest.approx(printed_column(results, "all workers"), rel=PRINTED)
     assert results.sentences()[0].startswith("every_10 vs every_100, number of useful steps per second:")
 
 

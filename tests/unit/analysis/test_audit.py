@@ -34,7 +34,7 @@ MEASURES = {
     "test_accuracy": Names("test accuracy", "test accuracy", "accur", -1),
     "mean_error": Names("error", ".*error", "mean squared"),
     "mean_consensus_distance": Names("distance", "distance mean", "distance, mean"),
-    "steps_per_s": Names("gradient steps", "steps per s", "steps per s", -1),
+    "steps_per_s": Names("gradient steps", "steps/s", "steps/s", -1),
     "useful_steps_per_s": Names("useful steps", "useful", "useful", -1),
 }
 VERDICT = r"(faster|slower|lower|higher) than|has the (lower|higher)"
