@@ -84,6 +84,8 @@ def _couple_all_workers(calls: Sequence[Call], workers: int) -> bool:
     methods = {call.method for call in calls}
     if methods.isdisjoint(ROUND_METHODS) or "keep_inviting" in methods:
         return False
+    if any(call.method == "gathered" and not call.options["wait"] for call in calls):  # a fast worker takes more steps
+        return False
 
     groups = [call.options for call in calls if call.method == "group"]
     if any((group.get("size") or workers) < workers for group in groups):  # a random group takes the free workers

@@ -73,3 +73,29 @@ a_timeout_outlasted_the_detector:
     network: {partitions: [{from_s: 0.0, until_s: 0.7, groups: [[0, 1, 2], [3, 4, 5]]}]}
     heartbeat_timeout_s: 0.01
     arms: {arm: {algorithm: {name: dpsgd}}}
+
+overlapping_workers_ran_ahead_of_the_schedule:
+  law: schedule
+  scenario:
+    <<: *plain
+    compute: {time_s: 0.125, stragglers: [{workers: [0, 1], factor: 2.5}]}
+    network: {}
+    arms: {arm: {algorithm: {name: osgp, overlap: 3}}}
+
+a_chain_ended_at_unequal_steps:
+  law: cut
+  exception: some workers end a round ahead
+  scenario:
+    <<: *plain
+    workers: 6
+    topology: chain
+    network:
+      latency_s:
+        matrix:
+          - [0, 0.01, 0.03, 0.45, 0.45, 0.45]
+          - [0.01, 0, 0.01, 0.03, 0.03, 0.45]
+          - [0.03, 0.01, 0, 0.03, 0.01, 0.45]
+          - [0.45, 0.01, 0.01, 0, 0.03, 0.03]
+          - [0.45, 0.03, 0.03, 0.03, 0, 0.01]
+          - [0.03, 0.01, 0.03, 0.45, 0.45, 0]
+    arms: {arm: {algorithm: {name: dpsgd}}}

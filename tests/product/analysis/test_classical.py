@@ -85,7 +85,9 @@ def test_a_round_with_backup_workers_lasts_an_order_statistic(backup):
 
     waits_s = 1 / np.arange(backup + 1, 9)
     relative_error = np.linalg.norm(waits_s) / math.sqrt(1000 * waits_s.sum())
-    assert printed_column(results, "all workers")["a"] == pytest.approx((8 - backup) / waits_s.sum(), rel=5 * relative_error)
+    assert printed_column(results, "all workers")["a"] == pytest.approx(
+        (8 - backup) / waits_s.sum(), rel=5 * relative_error
+    )
 
 
 @pytest.mark.parametrize(("size_bytes", "winner"), [(10**3, "parameter_server"), (10**5, "tree"), (10**6, "ring")])

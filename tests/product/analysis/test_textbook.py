@@ -96,7 +96,7 @@ def test_a_straggler_slows_allreduce_in_proportion_and_local_sgd_waits_too(facto
     arms = {"allreduce": "allreduce", "local": {"algorithm": local_sgd(20)}}
     network = FREE_LINKS | {"message_bytes": 1000}
     results = run(arms, "none", 100, compute=compute, network=network, optimizer=None)
-    assert printed_column(results, "per s") == {"allreduce": 80 / factor, "local": 80 / factor}
+    assert printed_column(results, "all workers") == {"allreduce": 80 / factor, "local": 80 / factor}
 
     start_s, end_s = results.plot("timeline").axes[1].get_xlim()
     waits = results.timeline.query("arm == 'local' and worker == 0 and activity == 'waiting'")

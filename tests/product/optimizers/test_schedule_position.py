@@ -275,3 +275,20 @@ def test_the_screen_says_if_arms_end_at_different_points_of_a_decay(sections, is
     scenario = CLUSTER | SLOW | {"optimizer": COSINE, "arms": ["allreduce", "gosgd_push"]} | sections
     screen = " ".join(str(gossim.run(scenario, quiet=True)).split())
     assert (UNFINISHED in screen) == is_said
+
+
+class Polling(gossim.Algorithm):
+    """Steps until its neighbours' messages have arrived."""
+
+    def worker(self, w):
+        while True:
+            w.tell(w.x)
+            w.expect(w.neighbours())
+            yield from w.local_steps(1)
+            while (yield from w.gathered(wait=False)) is None:
+                yield from w.local_steps(1)
+            w.round += 1
+
+
+def test_workers_that_step_while_they_wait_decay_with_the_run():
+    assert max(asked(Polling(), **SLOW)) in (39, 40)

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from pathlib import Path
 
-import pandas as pd
 import pytest
 
 import gossim
@@ -51,11 +50,13 @@ def test_the_second_argument_is_not_the_directory():
 
 
 @pytest.mark.system
-def test_a_smaller_sweep_records_the_values_that_the_larger_one_omitted(folder):
+@pytest.mark.parametrize("values", [None, True])
+def test_the_tables_of_a_point_do_not_depend_on_the_other_points(folder, values):
     scenario = {key: SCENARIO[key] for key in ("workers", "optimizer")} | {
         "until": {"time_s": 5},
         "problem": {"model": "logistic", "data": "digits"},
         "compute": {"time_s": 0.1},
+        "probe": {"values": values},
         "arms": ["allreduce", "adpsgd"],
     }
 
@@ -63,22 +64,5 @@ def test_a_smaller_sweep_records_the_values_that_the_larger_one_omitted(folder):
         gossim.sweep(scenario, {"network.latency_s": list(latencies_s)}, "out", jobs=1, quiet=True, figures=False)
         return len(list(Path("out").glob("points/*/parameters.parquet")))
 
-    assert points_with_values(0.01, 0.02, 0.03, 0.04) == 0
-    assert points_with_values(0.03, 0.04) == 2
-
-
-@pytest.mark.system
-def test_a_smaller_sweep_adds_the_values_of_an_arm_that_the_larger_one_omitted(folder):
-    scenario = {key: SCENARIO[key] for key in ("workers", "optimizer")} | {
-        "until": {"time_s": 5},
-        "problem": {"model": "logistic", "data": "digits"},
-        "compute": {"time_s": 0.1},
-        "arms": {"four": {"algorithm": "adpsgd"}, "two": {"algorithm": "adpsgd", "workers": 2}},
-    }
-
-    def arms_with_values(*latencies_s):
-        gossim.sweep(scenario, {"network.latency_s": list(latencies_s)}, "out", jobs=1, quiet=True, figures=False)
-        return {frozenset(pd.read_parquet(file)["arm"]) for file in Path("out").glob("points/*/parameters.parquet")}
-
-    assert arms_with_values(0.01, 0.02, 0.03, 0.04) == {frozenset({"two"})}
-    assert arms_with_values(0.03, 0.04) == {frozenset({"two", "four"})}
+    assert points_with_values(0.01) == (1 if values else 0)
+    assert points_with_values(0.01, 0.02, 0.03, 0.04) == (4 if values else 0)

@@ -182,7 +182,7 @@ CASES: list[tuple[dict[str, Any], str]] = [
     ),
     (
         {"times_s": {"gossip": [None] * 3, "allreduce": [30.0, 40.0, 41.0]}},
-        "gossip reaches test loss 0.25 at least 1.5× slower than allreduce "
+        "gossip misses test loss 0.25, and is at least 1.5× slower than allreduce "
         "(3 seeds; medians none and 40 s; gossip reached it in 0 of 3 seeds by 60 s).",
     ),
     (
