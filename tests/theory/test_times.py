@@ -81,9 +81,8 @@ def test_messages_are_binomial(name: str, probability: float, seed: int) -> None
     world = finished(only_arm(algorithm=algorithm, until={"gradient_steps": 5000}), seed)
     deviation = math.sqrt(world.gradient_steps * probability * (1 - probability))
     under_way = 4 if name == "pull" else 0
-    assert world.network.messages_sent == pytest.approx(
-        world.gradient_steps * probability, abs=5 * deviation + under_way
-    )
+    begun = sum(exchange.merged for exchange in world.network.exchanges.values()) + len(world.network.in_flight)
+    assert begun == pytest.approx(world.gradient_steps * probability, abs=5 * deviation + under_way)
 
 
 def test_peers_are_drawn_evenly() -> None:
