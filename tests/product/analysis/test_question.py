@@ -229,7 +229,7 @@ def test_the_table_of_a_disturbance_has_the_named_measure():
     results = gossim.run(scenario, quiet=True)
 
     heaviest = results.workers.groupby("time_s")["alpha"].max()
-    assert "largest α recovery arm before during at 1 s at 3 s time" in screen(results)
+    assert "largest α recovery arm workers before during at 1 s at 3 s time" in screen(results)
     shown = rows_of(results, "gosgd_push")[0][-4:-2]
     assert list(map(float, shown)) == pytest.approx(list(heaviest[[1, 3]]), rel=0.005)
 
