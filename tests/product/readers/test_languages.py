@@ -50,6 +50,12 @@ def test_rows_that_fit_both_one_column_and_two_are_refused(tmp_path, header):
         step_s(tmp_path, table(header, "{} 250", first=1))
 
 
+def test_a_row_that_is_cut_short_does_not_turn_two_columns_into_one(tmp_path):
+    text = table("step time_ms", "{} 250", first=1).replace("\n5 250\n", "\n5\n")
+    with pytest.raises(gossim.InputError, match="may be one number or 2"):
+        step_s(tmp_path, text)
+
+
 def test_a_unit_belongs_to_the_name_before_it(tmp_path):
     text = table("Schritt Zeit (ms) Verlust", "{} 250 2.5")
     assert step_s(tmp_path, text, column="Zeit (ms)") == pytest.approx(0.25)
