@@ -7,9 +7,11 @@ import time
 from unittest import mock
 
 import pytest
+import torch
 
 import gossim
 from support.algorithms import ALGORITHMS, UNRELIABLE
+from support.drawn_parts import Twice
 
 LINEAR = {"learning_rate": 0.1, "schedule": {"name": "linear", "over_steps": 40}}
 CLUSTER = {"workers": 4, "problem": {"model": {"name": "quadratic", "dim": 2}}, "optimizer": LINEAR}
@@ -292,3 +294,85 @@ class Polling(gossim.Algorithm):
 
 def test_workers_that_step_while_they_wait_decay_with_the_run():
     assert max(asked(Polling(), **SLOW)) in (39, 40)
+
+
+SPLITS = {
+    "crash": {"topology": "chain", "faults": [{"name": "crash", "workers": [1], "at_s": 4.5}]},
+    "partition": {
+        "network": {"latency_s": 0, "partitions": [{"from_s": 4.5, "until_s": 1e4, "groups": [[0, 1], [2, 3]]}]}
+    },
+}
+
+
+@pytest.mark.parametrize("split", SPLITS)
+@pytest.mark.parametrize("name", ["dpsgd", "hop"])
+def test_both_parts_of_a_split_graph_decay_with_the_run(name, split):
+    """The part without the straggler takes far more than 40 steps."""
+    positions = asked({"name": name}, **SLOW | SPLITS[split], heartbeat_timeout_s=0.25)
+    assert max(positions) in (39, 40)
+    assert min(positions[-20:]) >= 33
+
+
+@pytest.mark.parametrize("algorithm", [Twice(timeout_s=5.6), {"name": "dpsgd"}], ids=["twice", "dpsgd"])
+def test_a_crash_between_a_gradient_and_its_step_does_not_move_the_schedule(algorithm):
+    """Both wait for their neighbours before they step. Each of about 100 crashes could move the schedule by a step."""
+    churn = {"name": "churn", "mean_up_s": 12, "mean_down_s": 2.4, "parameters": "kept"}
+    sections = {"topology": "ring", "network": {"latency_s": 1.5}, "faults": [churn], "heartbeat_timeout_s": 1}
+    assert max(asked(algorithm, **sections, until={"steps": 128})) == pytest.approx(127, abs=3)
+
+
+class OwnPeriods(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1 + w.index)
+            w.x = yield from w.all_mean(w.x)
+
+
+@pytest.mark.parametrize(("over_steps", "is_said"), [(100, True), (1000, False)])
+def test_workers_with_unequal_periods_are_said_to_end_far_apart(over_steps, is_said, caplog):
+    """They take 16 to 64 steps, and so end at 85% to 37% of the rate, or at 98% to 94%."""
+    optimizer = {"learning_rate": 0.1, "schedule": {"name": "linear", "over_steps": over_steps}}
+    gossim.run(CLUSTER | SLOW | {"optimizer": optimizer, "arms": [OwnPeriods]}, quiet=True)
+    assert ("far apart in the learning-rate schedule" in caplog.text) == is_said
+
+
+@pytest.mark.parametrize(("progress", "is_said"), [("own", True), ("run", False)])
+def test_a_scheduler_that_fast_workers_overrun_is_reported(progress, is_said, caplog):
+    samples = torch.eye(2).repeat(4, 1), torch.linspace(0, 1, 8)[:, None]
+    model = torch.nn.Linear(2, 1)
+    sgd = torch.optim.SGD(model.parameters(), lr=0.01)
+    scenario = CLUSTER | SLOW | {"arms": ["gosgd_push"]}
+    scenario["problem"] = {"model": model, "data": (samples, samples), "loss": "mse", "batch_size": 2}
+    scenario["optimizer"] = sgd, torch.optim.lr_scheduler.CosineAnnealingLR(sgd, T_max=40)
+    gossim.run(gossim.load(scenario).override({"optimizer.progress": progress}), quiet=True)
+    assert ("their schedulers continued beyond that step" in caplog.text) == is_said
+
+
+@pytest.mark.parametrize(("factor", "is_said"), [(1, True), (5, False)])
+def test_own_schedules_have_overrun_after_a_crash_only_if_the_slowest_has(factor, is_said, caplog):
+    """The two survivors take 76 steps each, or 127 and 28 if one of them is slow."""
+    compute = {"time_s": 1, "stragglers": [{"workers": [0], "factor": factor}]}
+    sections = {"compute": compute, "optimizer": LINEAR | {"progress": "own"}, "arms": ["gosgd_push"]}
+    gossim.run(CLUSTER | SLOW | CRASH | sections, quiet=True)
+    assert ("the others ran the learning-rate schedule to step 76 instead of 40" in caplog.text) == is_said
+    assert ("the others ran" in caplog.text) == is_said
+
+
+def test_a_run_that_stops_at_its_target_reports_no_delayed_decay(caplog):
+    until = {"steps": 40, "time_s": 1000, "target": True}
+    scenario = CLUSTER | CRASH | {"compute": {"time_s": 1}, "probe": {"every_s": 1}, "arms": ["dpsgd"]}
+    losses = gossim.run(scenario | {"until": {"steps": 40}}, quiet=True).probes.set_index("time_s")["train_loss"]
+    stopped = gossim.run(scenario | {"until": until, "target": {"train_loss": losses[35]}}, quiet=True)
+    assert 35 <= stopped.probes["time_s"].iloc[-1] < 50
+    assert "had delayed" not in caplog.text
+
+
+def test_a_round_with_a_returning_worker_alone_in_it_excuses_no_steps():
+    """Worker 1 takes the steps 0 to 2 alone, and goes back to step 1 of worker 0, which still takes its three.
+
+    Step 3 then follows 5 + 3 steps of two workers.
+    """
+    crash = {"name": "crash", "workers": [1], "at_s": 0.5, "back_after_s": 1, "parameters": "kept"}
+    compute = {"time_s": 1, "stragglers": [{"workers": [0], "factor": 4}]}
+    positions = asked({"name": "local_sgd", "period": 3, "timeout_s": 0.5}, workers=2, compute=compute, faults=[crash])
+    assert positions[:6] == [1, 2, 1, 2, 1, 4]
