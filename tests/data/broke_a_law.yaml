@@ -99,3 +99,102 @@ a_chain_ended_at_unequal_steps:
           - [0.45, 0.03, 0.03, 0.03, 0, 0.01]
           - [0.03, 0.01, 0.03, 0.45, 0.45, 0]
     arms: {arm: {algorithm: {name: dpsgd}}}
+
+the_faster_part_of_a_split_chain_ran_ahead:
+  law: schedule
+  scenario:
+    <<: *plain
+    topology: chain
+    compute: {time_s: 0.125, stragglers: [{workers: [0], factor: 3}]}
+    network: {}
+    faults: [{name: crash, workers: [1], at_s: 0.5}]
+    arms: {arm: {algorithm: {name: hop, timeout_s: 0.2}}}
+
+a_returning_worker_gained_a_step_between_two_rounds:
+  law: schedule
+  scenario:
+    <<: *plain
+    seed: 601993
+    topology: equi_dyn
+    network: {}
+    faults: [{name: churn, mean_up_s: 1.5, mean_down_s: 0.3, parameters: reset}]
+    arms: {arm: {algorithm: {name: "support.drawn_parts:Twice", timeout_s: 0.7}}}
+
+repeated_steps_were_no_work:
+  law: schedule
+  scenario:
+    <<: *plain
+    seed: 665212
+    workers: 6
+    network: {latency_s: 0.0625}
+    faults: [{name: failures, mean_time_to_failure_s: 4.0, repair_s: 0.25}]
+    arms: {arm: {algorithm: {name: sparta}}}
+
+a_round_caught_up_with_repeated_steps:
+  law: schedule
+  scenario:
+    <<: *plain
+    seed: 48335
+    workers: 6
+    compute: {time_s: 0.125, stragglers: [{workers: [2], factor: 3.7}]}
+    network: {latency_s: 0.0625, bandwidth_bytes_per_s: 200}
+    faults: [{name: churn, mean_up_s: 1.5, mean_down_s: 0.3, parameters: reset}]
+    heartbeat_timeout_s: 1.0
+    arms: {arm: {algorithm: {name: local_sgd, period: 3, timeout_s: 0.7}}}
+
+fast_workers_led_a_ring_by_two_periods:
+  law: schedule
+  scenario:
+    <<: *plain
+    topology: ring
+    compute: {time_s: 0.125, stragglers: [{workers: [0], factor: 3.7}]}
+    network: {}
+    arms: {arm: {algorithm: {name: extra, local_steps: 5}}}
+
+rennala_alone_counted_its_updates:
+  law: schedule
+  exception: "`rennala` alone counts its updates"
+  scenario: {<<: *plain, workers: 1, network: {}, arms: {arm: {algorithm: {name: rennala, batch_gradients: 3}}}}
+
+three_seeds_drew_the_same_peer:
+  law: renumber
+  exception: the algorithm draws at random
+  scenario:
+    <<: *plain
+    seed: 896498
+    workers: 3
+    until: {time_s: 2.5}
+    network: {latency_s: 0.2}
+    probe: {every_s: 0.4, recovery: false}
+    faults: [{name: crash, workers: [0], at_s: 0.5}]
+    arms: {arm: {algorithm: {name: local_sgd, period: 3, timeout_s: 0.2, clients_per_round: 2}}}
+
+a_long_timeout_replaced_a_default:
+  law: "null"
+  scenario:
+    <<: *plain
+    seed: 591910
+    workers: 2
+    network: {}
+    arms: {arm: {algorithm: {name: "support.drawn_parts:Sparing"}}}
+
+# These break a law if a fault is planted that the fixed seeds would miss.
+
+a_phase_forgets_the_moments_of_adam:
+  law: cut
+  scenario:
+    <<: *plain
+    optimizer: {name: adam, learning_rate: 0.05, schedule: {name: linear, over_steps: 40}}
+    arms: {arm: {algorithm: {name: local_sgd, period: 3}}}
+
+late_groups_foresee_a_crash:
+  law: "null"
+  scenario:
+    <<: *plain
+    seed: 2
+    workers: 8
+    until: {time_s: 12.0}
+    compute: {time_s: 0.125, stragglers: [{workers: [3], factor: 20}]}
+    network: {}
+    probe: {every_s: 2, recovery: false}
+    arms: {arm: {algorithm: {name: moshpit, group_size: 2, timeout_s: 0.25}}}

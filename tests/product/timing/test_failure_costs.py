@@ -135,13 +135,6 @@ def test_moshpit_recovers_from_a_partition_with_a_timeout_alone():
     assert late_steps(split([0, 1, 2], [3, 4, 5, 6, 7])) == pytest.approx(late_steps(LINKS), rel=0.02)
 
 
-def test_a_crash_after_the_end_changes_nothing_for_late_groups():
-    algorithm = {"name": "moshpit", "group_size": 2, "timeout_s": 2}
-    sections = {"compute": {"time_s": 1, "stragglers": [{"workers": [3], "factor": 20}]}, "until": {"time_s": 300}}
-    without, planned = (run(algorithm, False, faults=faults, **sections) for faults in ([], [crash([0], 1000)]))
-    assert list(without.probes["gradient_steps"]) == list(planned.probes["gradient_steps"])
-
-
 @pytest.mark.parametrize(
     ("until", "is_left_out"), [({"time_s": 60}, True), ({"steps": 60}, True), ({"steps": 5}, False)]
 )

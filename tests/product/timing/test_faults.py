@@ -106,14 +106,6 @@ def test_rows_do_not_leak_when_workers_crash(name: str) -> None:
         assert len(rows) < 60
 
 
-def test_a_timeout_has_no_effect_without_failures() -> None:
-    common = {"until": {"gradient_steps": 80}, "network": FREE}
-    patient = trajectory(only_arm(algorithm={"name": "allreduce"}, **common))
-    limited = trajectory(only_arm(algorithm={"name": "allreduce", "timeout_s": 100.0}, **common))
-    assert patient[1] == limited[1]
-    assert all(map(torch.equal, patient[2], limited[2]))
-
-
 def test_gossip_continues_when_a_worker_fails() -> None:
     """Steps of 0.1 s; worker 2 is down from 1.05 s to 2 s: its gradient is lost, and it starts again at 2 s."""
     for name in ("gosgd_push", "sgd"):

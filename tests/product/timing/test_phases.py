@@ -95,18 +95,6 @@ def test_a_ring_between_two_all_reduces_follows_a_loop_and_pays_for_one_average(
     assert [steps for _, _, steps in switches_of(results)] == [10 * M, 20 * M]
 
 
-@pytest.mark.parametrize("algorithm", ["allreduce", PUSH], ids=["allreduce", "push"])
-def test_one_phase_is_the_plain_algorithm(algorithm):
-    assert np.array_equal(run(phases(algorithm)).values(), run(algorithm).values())
-
-
-@pytest.mark.parametrize("algorithm", ["allreduce", "dpsgd", "sgp", {"name": "local_sgd", "period": 3}], ids=str)
-def test_an_algorithm_without_state_may_follow_itself(algorithm):
-    sections = EVEN | {"optimizer": {"name": "adam", "learning_rate": RATE, "schedule": DECAYING["schedule"]}}
-    twice = run(phases(algorithm, 12, algorithm), **sections)
-    assert np.array_equal(twice.values()[-1], run(algorithm, **sections).values()[-1])
-
-
 @pytest.mark.system
 @pytest.mark.sample("osgp", "gosgd_pull", "hop", "hierarchical", "timed_local_sgd", "diloco", "gradient_tracking")
 @pytest.mark.parametrize("name", sorted(ALGORITHMS.keys() - WITH_SERVER - ONLY_LAST))
