@@ -8,6 +8,7 @@ from __future__ import annotations
 import pytest
 
 import gossim
+from gossim.algorithms import AnyCompression
 
 CLUSTER = {"workers": 4, "problem": "none", "compute": {"time_s": 1}, "probe": {"every_s": 1}}
 RING_ROUND = 4 * 2 * 100
@@ -133,3 +134,35 @@ def test_the_screen_defines_the_goodput_unless_a_stored_run_means_another():
     del stored.manifest["runs"][0]["observed"]["timed_steps"]
     assert "The goodput is" in str(new)
     assert "The goodput is" not in str(stored)
+
+
+class Listening(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            gradient = w.compute_gradient(wait=False)
+            yield w.news() | w.wait(0.25)
+            w.step((yield from gradient))
+
+
+def test_a_worker_that_listens_while_it_computes_does_not_wait():
+    activities = run(Listening, {"bandwidth_bytes_per_s": None}, until={"time_s": 3}).activities
+    assert activities["computing_s"].tolist() == [3] * 4
+
+
+class UnequalSizes(gossim.Algorithm):
+    own: AnyCompression  # that of worker 1
+    others: AnyCompression
+
+    def worker(self, w):
+        compression = self.own if w.index == 1 else self.others
+        while True:
+            yield from w.local_steps(1)
+            w.x = yield from w.all_mean(w.compress(w.x, compression))
+
+
+def test_an_average_of_unequal_sizes_takes_the_time_of_the_largest():
+    network = {"bandwidth_bytes_per_s": 100, "message_bytes": 400}
+    large, small = ({"name": "top_k", "fraction": fraction} for fraction in (0.2, 0.1))
+    mixed = run(UnequalSizes(own=large, others=small), network, until={"steps": 2})
+    equal = run(UnequalSizes(own=large, others=large), network, until={"steps": 2})
+    assert mixed.probes["time_s"].iloc[-1] == equal.probes["time_s"].iloc[-1] > 2

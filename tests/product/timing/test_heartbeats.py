@@ -214,3 +214,9 @@ def test_all_reduce_keeps_its_workers_equal_and_learns_under_churn(algorithm):
 def test_a_restart_rejects_the_key():
     with pytest.raises(gossim.ScenarioError, match="cannot be combined with restart"):
         run("allreduce", faults=crash(3), restart={"checkpoint_every_s": 1, "load_s": 1})
+
+
+@pytest.mark.parametrize(("algorithm", "is_said"), [(Gossips, True), (PUSH, False)], ids=["rounds", "push"])
+def test_the_screen_says_if_only_the_detector_ends_the_waits(algorithm, is_said):
+    screen = " ".join(str(run(algorithm, faults=crash())).split())
+    assert ("The failure detector (heartbeat_timeout_s) lets" in screen) == is_said

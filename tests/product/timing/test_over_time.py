@@ -225,3 +225,10 @@ def test_opening_a_run_directory_does_not_read_the_file(tmp_path: Path) -> None:
     Path(section["replay"]).unlink()
     with untrusted():
         assert only_arm(network=network(section)).workers == 4
+
+
+def test_the_first_row_of_a_worker_that_no_arm_has_is_named(tmp_path: Path) -> None:
+    rows = "".join(f"{rank},0,100\n" for rank in range(4))
+    rates = measured(tmp_path, f"rank,time_s,bytes_per_s\n{rows}", worker="rank")
+    with pytest.raises(ScenarioError, match="line 4: rank = 2, and no arm has that worker"):
+        scenario(workers=2, network=network(rates))

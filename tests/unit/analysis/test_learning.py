@@ -29,6 +29,7 @@ CURVES = {
     "short": (probes([2.3, 2.4], steps=8), []),
     "slow": (probes(np.linspace(2.3, 2.29, 9), test_accuracy=0.1), []),
     "leaving a plateau": (probes([2.3, 2.29, 2.29, 2.28, 2.24, 2.28, 2.29, 2.24], test_accuracy=0.1), []),
+    "late ripples of 3%": (probes([10] * 10 + [10.1, 10.3, 9, 9, 9], test_accuracy=0.1), []),
     "one spike": (probes([*FALLING, 0.3, 0.3, 2.3]), []),
     "recovering": (probes([2.3, 9, 7, 5, 4, 3, 2.5]), []),
     "overfitting": (probes(FALLING, test_loss=[2.3, 1, 1, 2, 3, 4]), []),

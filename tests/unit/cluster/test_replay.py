@@ -160,3 +160,10 @@ def test_the_file_must_be_there_and_the_resolved_scenario_reads_back(tmp_path: P
     data = own.model_dump(mode="json")
     assert data["arms"]["arm"]["compute"]["time_s"]["at_end"] == "wrap"
     assert Scenario.parse({**BASE, "workers": 2, "compute": data["arms"]["arm"]["compute"]}, "again").arms == own.arms
+
+
+@pytest.mark.parametrize(("left_out", "first_s"), [(None, 50), ("worker", 1), ("column", 1)])
+def test_the_warm_up_stays_only_if_both_columns_are_stated(tmp_path: Path, left_out: str, first_s: float) -> None:
+    section = replay(tmp_path, "rank,seconds\n0,50\n" + "0,1\n" * 30)
+    section.pop(left_out, None)
+    assert only_arm(workers=1, compute={"time_s": section}).gradient_s(0, 0)(0.0) == first_s

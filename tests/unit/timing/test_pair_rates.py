@@ -83,6 +83,12 @@ def test_later_reservations_get_the_remaining_bandwidth() -> None:
     assert link.free(12) == (8.0, None)
 
 
+def test_a_link_behind_a_latency_is_reserved_when_the_bytes_reach_it() -> None:
+    link = Reservations(8.0)
+    assert reserve(5, 32.0, 100.0, [(link, 3)]) == [(5, 9, 8.0)]
+    assert [link.free(tick) for tick in (0, 8, 12)] == [(8.0, 8), (0.0, 12), (8.0, None)]
+
+
 def test_updated_shares_agree_with_shares_computed_for_all_with_regions() -> None:
     """Each transfer agrees with a fluid simulation that computes all shares again at every event."""
     random = np.random.default_rng(6)
