@@ -178,6 +178,15 @@ a_long_timeout_replaced_a_default:
     network: {}
     arms: {arm: {algorithm: {name: "support.drawn_parts:Sparing"}}}
 
+a_switch_averaged_the_moments_of_adam:
+  law: cut
+  exception: the switch averages the states of the optimizers
+  scenario:
+    <<: *plain
+    workers: 2
+    optimizer: {name: adamw, learning_rate: 0.05}
+    arms: {arm: {algorithm: {name: local_sgd, period: 5, compression: {name: random_k, fraction: 0.07}}}}
+
 # These break a law if a fault is planted that the fixed seeds would miss.
 
 a_phase_forgets_the_moments_of_adam:

@@ -376,3 +376,73 @@ def test_a_round_with_a_returning_worker_alone_in_it_excuses_no_steps():
     compute = {"time_s": 1, "stragglers": [{"workers": [0], "factor": 4}]}
     positions = asked({"name": "local_sgd", "period": 3, "timeout_s": 0.5}, workers=2, compute=compute, faults=[crash])
     assert positions[:6] == [1, 2, 1, 2, 1, 4]
+
+
+class GossipsFirst(gossim.Algorithm):
+    """Its all-reduce comes too late for the preview."""
+
+    def worker(self, w):
+        while w.round < 10:
+            gradient = yield from w.compute_gradient()
+            w.x = yield from w.gossip(w.x - w.learning_rate * gradient)
+        w.x = yield from w.all_mean(w.x)
+        while True:
+            gradient = yield from w.compute_gradient()
+            w.x -= w.learning_rate * (yield from w.all_mean(gradient))
+
+
+def test_workers_that_all_reduce_after_a_crash_in_gossip_stay_equal():
+    crash = {"faults": [{"name": "crash", "workers": [2], "at_s": 4.5}], "compute": {"time_s": 1}}
+    scenario = CLUSTER | CRASH | crash | {"until": {"steps": 40}, "network": {"latency_s": 0.01}}
+    probes = gossim.run(scenario | {"arms": [GossipsFirst]}, quiet=True).probes
+    assert probes.query("time_s > 12")["consensus_distance"].max() == 0
+
+
+class StepsTwice(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            w.step(w.x - (yield from w.all_mean(w.x)))
+
+
+def test_a_return_does_not_move_an_optimizer_that_steps_twice_for_each_gradient():
+    outage = {"name": "crash", "workers": [3], "at_s": 20.5, "back_after_s": 2, "parameters": "kept"}
+    assert max(asked(StepsTwice(), **CRASH | {"faults": [outage]})) == pytest.approx(79, abs=2)
+
+
+class OuterGossip(gossim.Algorithm):
+    outer: gossim.algorithms.SharedOptimizer
+
+    def worker(self, w):
+        outer = w.optimizer_on(w.x, self.outer, 2)
+        while True:
+            yield from w.local_steps(2)
+            number = w.round
+            outer.step(outer.x - (yield from w.gossip(w.x)), at=number)
+            w.x = outer.x
+
+
+@pytest.mark.parametrize("back", [{}, {"back_after_s": 40, "parameters": "kept"}], ids=["gone", "back"])
+def test_an_outer_schedule_ends_with_the_run_on_a_split_graph(back):
+    algorithm = OuterGossip(outer={"learning_rate": 0.5, "schedule": RECORDED})
+    outage = {"topology": "chain", "faults": [{"name": "crash", "workers": [1], "at_s": 4.5} | back]}
+    positions = asked(algorithm, **SLOW | CRASH | outage, optimizer={"learning_rate": 0.01})
+    assert max(positions) == pytest.approx(19, abs=1)
+
+
+class Accumulates(gossim.Algorithm):
+    def worker(self, w):
+        while True:
+            total = w.zeros()
+            for _ in range(4):
+                total += yield from w.compute_gradient()
+            w.step(total / 4)
+            w.x = yield from w.gossip(w.x)
+
+
+def test_a_worker_that_returns_alone_skips_as_many_steps_as_its_optimizer_would_have_taken():
+    """Worker 1 takes 20 gradients and five steps before it fails too. Worker 0 then takes the other 60 gradients."""
+    first = {"name": "crash", "workers": [0], "at_s": 4.5, "back_after_s": 17, "parameters": "kept"}
+    second = {"name": "crash", "workers": [1], "at_s": 20.5}
+    positions = asked(Accumulates(), workers=2, faults=[first, second], until={"time_s": 82})
+    assert max(positions) == 19
