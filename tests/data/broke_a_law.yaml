@@ -187,6 +187,11 @@ a_switch_averaged_the_moments_of_adam:
     optimizer: {name: adamw, learning_rate: 0.05}
     arms: {arm: {algorithm: {name: local_sgd, period: 5, compression: {name: random_k, fraction: 0.07}}}}
 
+a_butterfly_paired_workers_by_their_numbers:
+  law: renumber
+  exception: the algorithm arranges the workers by their numbers
+  scenario: {<<: *plain, workers: 8, arms: {arm: {algorithm: {name: sparta, collective: rabenseifner}}}}
+
 # These break a law if a fault is planted that the fixed seeds would miss.
 
 a_phase_forgets_the_moments_of_adam:
