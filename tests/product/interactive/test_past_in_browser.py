@@ -5,6 +5,8 @@ from __future__ import annotations
 import random
 import re
 from contextlib import closing
+from itertools import count
+from types import SimpleNamespace
 from urllib.parse import parse_qs, urlsplit
 
 import pytest
@@ -186,8 +188,10 @@ def test_the_player_waits_at_a_click_until_its_run_arrives(page):
 
 
 def test_a_click_at_the_end_of_a_partly_computed_run_points_to_more(page, monkeypatch):
-    monkeypatch.setitem(BUDGETS_S, "preview", 0.01)
-    monkeypatch.setitem(BUDGETS_S, "run", 0.02)
+    # A budget of 100 events. One in real time could end before the first probe, so that no worker is drawn.
+    monkeypatch.setattr("gossim.interactive.local_engine.time", SimpleNamespace(monotonic=count(1).__next__))
+    monkeypatch.setitem(BUDGETS_S, "preview", 100)
+    monkeypatch.setitem(BUDGETS_S, "run", 100)
     page.open("lesson=straggler&everything=1")
     page.page.press("#cursor", "End")
     page.click("#worker-1")
