@@ -192,6 +192,16 @@ a_butterfly_paired_workers_by_their_numbers:
   exception: the algorithm arranges the workers by their numbers
   scenario: {<<: *plain, workers: 8, arms: {arm: {algorithm: {name: sparta, collective: rabenseifner}}}}
 
+a_fast_worker_led_its_late_group:
+  law: schedule
+  scenario:
+    <<: *plain
+    seed: 745942
+    workers: 3
+    compute: {time_s: 0.125, stragglers: [{fraction: 0.5, factor: 2.5}]}
+    network: {}
+    arms: {arm: {algorithm: {name: moshpit, group_size: 2, period: 5, timeout_s: 0.2}}}
+
 # These break a law if a fault is planted that the fixed seeds would miss.
 
 a_phase_forgets_the_moments_of_adam:
