@@ -202,6 +202,26 @@ a_fast_worker_led_its_late_group:
     network: {}
     arms: {arm: {algorithm: {name: moshpit, group_size: 2, period: 5, timeout_s: 0.2}}}
 
+a_fast_worker_sat_out_some_rounds:
+  law: schedule
+  exception: a worker that sits out rounds waits for nobody
+  scenario:
+    <<: *plain
+    seed: 745942
+    workers: 3
+    compute: {time_s: 0.125, stragglers: [{fraction: 0.5, factor: 2.5}]}
+    network: {}
+    arms: {arm: {algorithm: {name: moshpit, group_size: 2, period: 5, sit_out_probability: 0.3}}}
+
+a_server_discarded_its_backlog_without_end:
+  law: schedule
+  exception: the run stops with an error, or diverges
+  scenario:
+    <<: *plain
+    workers: 3
+    network: {bandwidth_bytes_per_s: 100, sharing: fifo}
+    arms: {arm: {algorithm: {name: ringmaster, delay_bound: 1, stop: false, timeout_s: 0.05}}}
+
 # These break a law if a fault is planted that the fixed seeds would miss.
 
 a_phase_forgets_the_moments_of_adam:

@@ -1,4 +1,4 @@
-"""Who restores a worker that returns to an all-reduce, when that happens, and when failures end a run."""
+"""Who restores a worker that returns to an all-reduce, when that happens, and when setbacks end a run."""
 
 from __future__ import annotations
 
@@ -95,6 +95,14 @@ def test_a_run_that_failures_keep_from_its_steps_ends_with_an_error(name):
     sections = {"faults": [CHURN], "probe": {"every_s": 1000}} | HOPELESS[name]
     with pytest.raises(gossim.RunError, match="has failed 1,000 times .* set until.time_s"):
         run(until={"steps": 200}, **sections)
+
+
+def test_a_run_whose_server_discards_a_growing_backlog_ends_with_an_error():
+    """The workers do not await their replies, and send more than the server's link carries."""
+    arms = [{"name": "ringmaster", "delay_bound": 1, "stop": False, "timeout_s": 0.01}]
+    network = {"bandwidth_bytes_per_s": 8, "sharing": "fifo"}
+    with pytest.raises(gossim.RunError, match="discarded an update of worker . 1,000 times .* set until.time_s"):
+        run(until={"steps": 200}, arms=arms, network=network, heartbeat_timeout_s=None, probe={"every_s": 1000})
 
 
 def test_many_failures_do_not_end_a_run_that_gets_further():
