@@ -255,7 +255,7 @@ def test_a_saved_lab_plays_from_its_file(browser: Any, tmp_path: Path) -> None:
         assert "target at 25 s" in opened.text("#measure .reading")
         opened.page.press("#cursor", "Home")
         opened.click("#worker-1")
-        assert "only the first run" in opened.text("#error")
+        assert "left out. This saved page has only the first run" in opened.text("#about-click")
 
 
 @pytest.mark.slow
@@ -315,7 +315,8 @@ def test_the_keyboard_slows_stops_and_restarts_a_worker_and_the_link_keeps_it(pa
     page.page.press("#link-4-5", "Enter")
     page.settle()
     fragment = page.page.url.split("#")[1]
-    assert fragment == "lesson=rounds&click=slow_1_2.1_4.1&click=stop_1_4.1_9.1&click=cut_4-5_12.1&t=12.1"
+    clicks = "click=slow_1_2.1_4.1&click=stop_1_4.1_9.1&click=cut_4-5_12.1"
+    assert fragment == f"lesson=rounds&{clicks}&t=12.1&before=lesson%3Drounds"
     shown = page.page.text_content("#graph")
     page.open("lesson=sgd")
     page.open(fragment)
