@@ -76,9 +76,10 @@ def test_a_violation_is_printed_as_a_small_scenario_that_runs(monkeypatch):
 
     monkeypatch.setitem(LAWS, "without_stragglers", without_stragglers)
     data = next(data for data in map(scenario_of, range(100)) if "stragglers" in data["compute"])
-    assert outcome_of("without_stragglers", data).verdict == BROKEN
+    outcome = outcome_of("without_stragglers", data)
+    assert outcome.verdict == BROKEN
 
-    text = report("without_stragglers", data)
+    text = report("without_stragglers", data, outcome)
     shrunken = yaml.safe_load(text)
     assert text.startswith("# without_stragglers: a straggler: 1\n")
     assert shrunken["network"] == {}

@@ -35,8 +35,8 @@ HOLDS = "holds"
 BROKEN = "broken"
 REFUSED = "a variant is refused"
 
-LONGEST_S = 60
-"""A law that takes more processor time than this hangs."""
+LONGEST_S = 300
+"""A law that takes more processor time than this hangs. A job that restarts thousands of times takes a minute."""
 
 SEEDS_OF_A_RELEASE = 400
 
@@ -75,16 +75,15 @@ def outcome_of(law, data):
     return Outcome(HOLDS)
 
 
-def report(law, data):
+def report(law, data, outcome):
     """Return the smallest scenario that breaks a law in the same way, as YAML, with the violation in a comment."""
-    data, outcome = _shrunken(law, data)
+    data, outcome = _shrunken(law, data, outcome)
     comment = f"{law}: {outcome.kind}: {outcome.details}".strip().replace("\n", "\n# ")
     unaliased = json.loads(json.dumps(data))
     return f"# {comment}\n" + yaml.safe_dump(unaliased, default_flow_style=True, width=120, sort_keys=False)
 
 
-def _shrunken(law, data):
-    outcome = outcome_of(law, data)
+def _shrunken(law, data, outcome):
     if outcome.kind == Hang.__name__:  # each try would take as long
         return data, outcome
 
@@ -129,8 +128,9 @@ def check_seed(seed, laws=tuple(LAWS)):
     """Return the verdict of each law on the scenario of a seed, and the reports of its violations."""
     data = scenario_of(seed)
     laws = [law for law in laws if law not in RARELY or seed % 10 == 0 or len(laws) == 1]
-    verdicts = {law: outcome_of(law, data).verdict for law in laws}
-    return verdicts, [report(law, data) for law in laws if verdicts[law] == BROKEN]
+    outcomes = {law: outcome_of(law, data) for law in laws}
+    verdicts = {law: outcome.verdict for law, outcome in outcomes.items()}
+    return verdicts, [report(law, data, outcome) for law, outcome in outcomes.items() if outcome.verdict == BROKEN]
 
 
 def search(seeds, laws, jobs):

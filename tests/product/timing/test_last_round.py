@@ -102,3 +102,24 @@ def test_one_more_step_does_not_bring_in_a_whole_period(name):
     changes = {"problem": {"model": {"name": "quadratic", "condition_number": 1}}, "optimizer": {"learning_rate": 1e-4}}
     start, exact, longer = (last_probe(section, 0.01, **changes, until={"steps": n})["train_loss"] for n in (1, 24, 25))
     assert abs(exact - longer) <= 0.2 * abs(start - exact) + 1e-12  # a period would add a quarter or a third
+
+
+def test_a_last_round_is_finished_however_often_a_restart_repeats_it(monkeypatch):
+    """Each of 30 crashes interrupts the all-reduce. The last repair ends at 60 s, before a step and an all-reduce."""
+    monkeypatch.setattr("gossim.timing.nodes.last_round.MAX_INSTANTS", 0)
+    crash = {"name": "crash", "workers": [1], "back_after_s": 0.5, "parameters": "kept"}
+    scenario = {
+        "workers": 2,
+        "until": {"steps": 1},
+        "problem": {"model": {"name": "quadratic", "dim": 2, "optimum": {"distribution": "norm"}}},
+        "optimizer": {"learning_rate": 0.1},
+        "compute": {"time_s": 1},
+        "network": {"latency_s": 1},
+        "faults": [crash | {"at_s": 1.5 + 2 * number} for number in range(30)],
+        "restart": {"checkpoint_every_s": 1000, "load_s": 0},
+        "probe": {"every_s": 0.1, "recovery": False},
+        "arms": [{"name": "local_sgd", "period": 1}],
+    }
+    last = gossim.run(scenario, quiet=True, jobs=1).probes.iloc[-1]
+    assert last.time_s == pytest.approx(60 + 1 + 2)
+    assert last.consensus_distance == pytest.approx(0, abs=1e-6)
