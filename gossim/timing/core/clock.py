@@ -132,6 +132,11 @@ class Clock(simpy.Environment):
         """Call `callback` at the tick of the next event, after all other events at that tick."""
         self.after_instant(int(self.peek()), callback)
 
+    def passes_time_next(self) -> bool:
+        """Return whether the next tick has only `after_all` callbacks, such as probes, and other events follow."""
+        is_after_all = (priority == _Last.AFTER_ALL for _, priority, *_ in self._queue)
+        return next(is_after_all, False) and not all(is_after_all)
+
     def last_deadline(self) -> int:
         """Return the tick of the latest pending deadline, or 0 if no deadline is pending."""
         return int(max((tick for tick, priority, *_ in self._queue if priority == _Last.DEADLINE), default=0))

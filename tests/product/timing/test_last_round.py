@@ -104,6 +104,16 @@ def test_one_more_step_does_not_bring_in_a_whole_period(name):
     assert abs(exact - longer) <= 0.2 * abs(start - exact) + 1e-12  # a period would add a quarter or a third
 
 
+def test_dense_probes_do_not_cut_a_long_last_round_short(monkeypatch):
+    monkeypatch.setattr("gossim.timing.nodes.last_round.MAX_INSTANTS", 0)
+    sparse, dense = (
+        last_probe({"name": "local_sgd", "period": STEPS}, 30, probe={"every_s": every_s, "thin_after": None})
+        for every_s in (1000, 0.15)
+    )
+    assert dense.time_s == sparse.time_s
+    assert dense.consensus_distance == pytest.approx(sparse.consensus_distance, abs=1e-12)
+
+
 def test_a_last_round_is_finished_however_often_a_restart_repeats_it(monkeypatch):
     """Each of 30 crashes interrupts the all-reduce. The last repair ends at 60 s, before a step and an all-reduce."""
     monkeypatch.setattr("gossim.timing.nodes.last_round.MAX_INSTANTS", 0)
