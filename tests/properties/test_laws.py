@@ -36,13 +36,15 @@ def test_the_laws_hold_on_a_fixed_seed(seed):
 
 @pytest.mark.slow
 @pytest.mark.release
-@pytest.mark.parametrize("part", range(8))
-def test_the_laws_hold_on_the_seeds_of_this_version(part):
+def test_the_laws_hold_on_the_seeds_of_this_version():
     applied = set()
-    for seed in seeds_of(gossim.__version__)[50 * part :][:50]:
+    violations = []
+    for seed in seeds_of(gossim.__version__):
         verdicts, reports = check_seed(seed)
-        assert not reports, f"seed {seed}\n" + "\n".join(reports)
         applied |= {law for law, verdict in verdicts.items() if verdict == HOLDS}
+        violations += [f"# seed {seed}\n{text}" for text in reports]
+
+    assert not violations, "\n".join(violations)
     assert applied == set(LAWS)
 
 
