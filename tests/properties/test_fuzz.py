@@ -30,6 +30,7 @@ REJECTS_HUGE = {
     "allreduce": {"backup", "buckets"},
     "decoupled_diloco": {"fragments", "quorum"},
     "diloco": {"buckets", "clients_per_round", "fragments", "overlap_steps"},
+    "dpsgd": {"gossip_rounds"},
     "el_oracle": {"degree"},
     "epidemic": {"peers"},
     "fedasync": {"clients_per_round"},
@@ -40,7 +41,7 @@ REJECTS_HUGE = {
     "scaffold": {"clients_per_round"},
     "shatter": {"degree", "virtual_nodes"},
 }
-"""The parameters that are bounded by the workers, the period, the size of the model or the memory."""
+"""The parameters that are bounded by the workers, the period, the size of the model, the memory or the events."""
 
 
 @pytest.mark.sample(
