@@ -81,7 +81,7 @@ def _parameters(problem: Any, workers: int) -> tuple[list[torch.Tensor], list[to
     """Return the simulator's initial matrices, `(workers, out, in)`, and biases, `(workers, out)`."""
     weights, biases = [], []
     parts = iter(problem.initial().split(problem.sizes))
-    for before, after in itertools.pairwise(problem.dense.widths):
+    for before, after in itertools.pairwise(problem.method.dense.widths):
         weights.append(next(parts).view(after, before).repeat(workers, 1, 1))
         biases.append(next(parts).repeat(workers, 1))
     return weights, biases

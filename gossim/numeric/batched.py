@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from ..problems.device import distinct_indices, is_gpu
+from ..problems.device import distinct_indices, is_gpu, thresholds_of
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
@@ -23,9 +23,6 @@ from .schedule import Batch, Schedule, Tenant
 
 Window = tuple[Tenant, Sequence[Op], Sequence[int] | None]
 """The operations of a tenant, and the rows that may still be read after them, or None if that is unknown."""
-
-IN_TURN_BYTES = 2**15
-"""The size of a slot from which gathering and scattering it costs a CPU more than a call for each row does."""
 
 
 class ParameterBuffer:
@@ -55,7 +52,7 @@ class ParameterBuffer:
         # `testing.trajectory` accepts any object with `initial` and `gradients` as a problem.
         slots_per_piece = getattr(problem, "piece_bytes", Problem.piece_bytes) // (lanes * initial.nbytes)
         self.width = max(1, slots_per_piece)
-        self.combines_in_turn = lanes * initial.nbytes >= IN_TURN_BYTES and not is_gpu(initial.device)
+        self.combines_in_turn = lanes * initial.nbytes >= thresholds_of(initial.device).in_turn_bytes
 
     def admit(self, initial: torch.Tensor, measures: Sequence[OnProbe], first_worker: int = 0) -> Tenant:
         """Add and return a tenant that starts from the parameters `initial`."""

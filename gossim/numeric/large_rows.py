@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 import torch
 
 from ..optimizers.from_torch import TorchStep
-from ..problems.device import is_gpu
+from ..problems.device import is_gpu, thresholds_of
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
@@ -37,12 +37,6 @@ from .partitioning import accessed_rows
 from .tiled import KERNELS, UNDIVIDED, Kernel, combine
 from .torch_steps import write_torch_step
 
-CPU_TILE = 2**17
-"""The number of elements in a tile on a CPU, such that the tiles of a few operands fit into the cache of a core."""
-
-GPU_TILE = 2**24
-"""The number of elements in a tile on a GPU."""
-
 
 class _Storage:
     """The memory of one row, with a view of each tile."""
@@ -51,7 +45,7 @@ class _Storage:
 
     def __init__(self, row: torch.Tensor):
         self.row = row
-        self.tiles = row.split(GPU_TILE if is_gpu(row.device) else CPU_TILE)
+        self.tiles = row.split(thresholds_of(row.device).tile_elements)
 
 
 class _Call(NamedTuple):

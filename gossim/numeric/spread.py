@@ -9,15 +9,13 @@ from typing import NamedTuple
 import numpy as np
 
 from ..cluster.topology.mixing import ROUNDING
+from ..problems.thresholds import THRESHOLDS
 from ..tables.probe_rows import Columns
 from ..timing.state.probe_stats import Population
 from .arrays import Array, Rows, array_library, is_on_gpu, one_thread_context, pair_distances, to_numpy
 
 MAX_UNTILED_ELEMENTS = 2**22
 """Above this number of elements in total, rows are converted to float64 in tiles of some columns."""
-
-TILE_ELEMENTS = 2**18
-"""The approximate number of elements in such a tile on a CPU."""
 
 MIN_COLUMNS = 64
 """The minimum number of columns in a tile."""
@@ -101,7 +99,7 @@ def spread(rows: Rows, population: Population, extras: Extras) -> Spread:
     shares = None if population.counts_for is None else xp.asarray(population.shares, **in_float64)
 
     # Sums are taken in float64. A tile of columns at a time avoids such a copy of all parameters.
-    tile = TILE_ELEMENTS * (64 if is_on_gpu(mean) else 1)
+    tile = THRESHOLDS["cuda" if is_on_gpu(mean) else "cpu"].probe_tile_elements
     width = dim if count * dim <= MAX_UNTILED_ELEMENTS else min(dim, max(MIN_COLUMNS, tile // count))
     begins = range(0, dim, width)
     ends = itertools.accumulate(extras.layers.values())

@@ -14,7 +14,8 @@ from .data._precision import require_float32_precision
 from .data._targets import IGNORED
 from .device import device_named as device_named
 from .device import repeatable
-from .gradients.supervised import Method, SupervisedProblem
+from .gradients.choice import Choice
+from .gradients.supervised import SupervisedProblem
 from .labels import label_cautions, renumbering
 from .model_file import ShapeMismatchError
 from .models._formula import Formula
@@ -49,7 +50,7 @@ def build(
     dtype: str,
     device: torch.device,
     like: Problem | None = None,
-    method: Method | None = None,
+    choice: Choice | None = None,
 ) -> Problem:
     """Build a problem.
 
@@ -60,7 +61,7 @@ def build(
         dtype: A key of `DTYPES`.
         device: The device on which to compute.
         like: A problem with the same settings, whose samples are reused.
-        method: How gradients are computed, if an earlier build has determined it. This skips the trial gradients.
+        choice: How gradients are computed, if an earlier build has determined it. This skips the trial gradients.
 
     Raises:
         InputError: If the model and the data are incompatible.
@@ -102,7 +103,7 @@ def build(
     try:
         with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
             problem = SupervisedProblem(
-                spec, samples, *objective, assigned, sampling, seed, method, autocast, settings.start_from
+                spec, samples, *objective, assigned, sampling, seed, choice, autocast, settings.start_from
             )
     except ShapeMismatchError as error:
         data = settings.labelled_data()
@@ -150,7 +151,7 @@ def cautions(settings: ProblemSettings, problem: Problem, workers: int, seed: in
         if hasattr(problem.network, "training_step") and not (settings.loss or settings.step):
             step = '"step": lambda model, batch: model.training_step(batch, 0)'
             warnings.append(f"problem.model: its `training_step` is not used; to train it, write `{step}`")
-        if problem.method and problem.method.trial.in_float16:
+        if problem.choice.traits.in_float16:
             warnings.append(
                 "problem: computes in float16 without loss scaling, so small gradients become 0; use bfloat16, as "
                 "with `problem.autocast: bfloat16`"

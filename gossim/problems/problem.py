@@ -49,7 +49,7 @@ class Problem(ABC):
     piece_bytes: int = 2**25
     """The maximum total size of the rows in one batch. On a CPU, larger allocations would each need a system call."""
     large_rows: bool = False
-    """Whether the model is so large that rows are stored separately; see `execute.large_rows`."""
+    """Whether the model is so large that rows are stored separately; see `numeric.large_rows`."""
     activation_bytes: int = 0
     """The memory that one gradient keeps for its backward pass."""
     deterministic: bool = True
@@ -58,6 +58,11 @@ class Problem(ABC):
     """The coefficient λ of `problem.l2`. Gradients do not include λx, which the program adds."""
     true_mean: torch.Tensor | None = None
     """For plain averaging, the mean of the workers' values, `(dim,)`, in float64."""
+
+    @property
+    def row_bytes(self) -> int:
+        """The size of one parameter vector."""
+        return self.dim * self.dtype.itemsize
 
     @property
     def layers(self) -> dict[str, int]:

@@ -15,7 +15,7 @@ from gossim.testing import trajectory
 from support.agreement import agree
 from support.algorithms import ALGORITHMS
 from support.cases import case
-from support.engine import by_the_reference, gradients_of
+from support.engine import by_the_reference, gradients_of, use_vmap
 from support.optimizers import OPTIMIZERS
 from support.problems import PROBLEMS
 from support.programs import arms
@@ -85,8 +85,8 @@ def test_convolutions_agree_with_the_reference_when_batched_as_on_a_gpu(name: st
     """On a CPU, convolutions are computed one by one. Here they are batched."""
     arm = only_arm(algorithm=ALGORITHMS[name], problem=PROBLEMS["conv"])
     problem: Any = gradients_of(arm)
-    assert problem.unbatched
-    problem.unbatched = None
+    assert problem.method.name == "copies"
+    use_vmap(problem)
     _, _, together = trajectory(arm, problem=problem)
     _, _, plain = by_the_reference(arm)
     torch.testing.assert_close(together[-1], plain[-1], rtol=1e-10, atol=1e-12)

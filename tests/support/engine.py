@@ -14,6 +14,7 @@ from gossim.numeric.functions import apply
 from gossim.numeric.recorder import Recorder
 from gossim.numeric.reference import Reference
 from gossim.problems.build import build
+from gossim.problems.gradients.vmapped import Vmapped
 from gossim.program import Probe
 from gossim.scenario.derived import message_bytes
 from gossim.tables import probe_rows, utilisation
@@ -28,6 +29,11 @@ def gradients_of(arm, seed=0, workers=None, dtype=None, device="cpu"):
     """
     problem = present(arm.problem)
     return build(problem, workers or arm.workers, seed, dtype or arm.precision, torch.device(device))
+
+
+def use_vmap(problem):
+    """Let a problem compute the gradients of all workers in one call of `vmap`, whatever method it has chosen."""
+    problem.method = Vmapped(at_once=problem.workers)
 
 
 def saved_activation_bytes(call):

@@ -12,13 +12,13 @@ from pkgutil import resolve_name
 
 import pytest
 
+from gossim.problems.thresholds import THRESHOLDS
 from gossim.runner import identity
 from support.commands import FLUSH
 
 LIMITS = {
     "timeline_intervals": ["runner.simulate.TIMELINE_INTERVALS"],
     "steps_to_share": ["scenario.estimates.grouping.MIN_GROUPED_STEPS"],
-    "step_s_to_share": ["scenario.estimates.grouping.MAX_GROUPED_STEP_S"],
     "bytes_of_a_large_table": ["readers.text.plain_table.LARGE_BYTES"],
     "flows_of_a_crowd": ["timing.network.fair_links.CROWD"],
     "drawn_probes": ["plots.drawing.downsampling.MAX_DRAWN_PROBES"],
@@ -68,6 +68,11 @@ class Pretend:
             for place in LIMITS[name]:
                 self._set(f"gossim.{place}", value)
 
+    def thresholds(self, **values):
+        """Set some thresholds of every kind of device."""
+        for device, thresholds in list(THRESHOLDS.items()):
+            self._patch.setitem(THRESHOLDS, device, thresholds._replace(**values))
+
     def checkpoints_after(self, gradients):
         """Let runs with `checkpoint_every_s=0` save their state each time that they have computed these gradients."""
         for module in ("simulate", "group"):
@@ -93,8 +98,7 @@ class Pretend:
 
     def all_models_are_large(self):
         """Let the batched executor store and compute rows one by one, as it does for large models."""
-        for device in ("cpu", "cuda"):
-            self._patch.setitem(resolve_name("gossim.problems.models._base.LARGE_ROW_BYTES"), device, 0)
+        self.thresholds(large_row_bytes=0)
 
     def cores(self, count, control_groups):
         """Let the machine have these cores, and its control groups in this folder. The file `own` there names ours."""
@@ -137,7 +141,8 @@ class Pretend:
 
     def short_runs_share_banks(self):
         """Returns a list that gets the number of timing planes and of lanes of each group that finished together."""
-        self.limits(steps_to_share=0, step_s_to_share=math.inf)
+        self.limits(steps_to_share=0)
+        self.thresholds(grouped_step_s=math.inf)
         real, shapes = resolve_name("gossim.runner.group._run_together"), []
         self._set("gossim.runner.group._run_together", lambda own: (real(own), shapes.append((len(own), len(own[0])))))
         return shapes

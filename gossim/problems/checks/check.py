@@ -22,6 +22,7 @@ from ..device import is_gpu, repeatable
 from ..gradients.generators import generator_moved_by
 from ..gradients.initial import not_reproducible
 from ..gradients.layers import require_supported_layers
+from ..gradients.on_copies import OnCopies
 from ..gradients.rounding import Case, batching_mismatch, confirmed, mismatched_layer
 from ..gradients.supervised import SupervisedProblem
 from ..problem import Problem
@@ -57,7 +58,7 @@ def check_gradients(problem: Problem) -> None:
                 if not (is_large(problem) and problem.loss.known and not problem.has_custom_metrics):
                     # So that a faulty custom loss or metric fails before the run.
                     problem.with_train_samples(TRIED_TRAIN_SAMPLES).losses(problem.initial())
-            elif isinstance(problem, SupervisedProblem) and problem.unbatched:  # there is no second method to compare
+            elif _is_on_copies(problem):  # there is no second method to compare
                 problem.gradient(problem.initial(), 0, 0)
             else:
                 x = problem.initial()
@@ -71,6 +72,10 @@ def check_gradients(problem: Problem) -> None:
                     "outside of `torch.no_grad()`, or first call `torch.set_grad_enabled(True)`"
                 ) from None
             raise InputError(f"problem: the gradient cannot be computed: {error_line(error)}") from None
+
+
+def _is_on_copies(problem: Problem) -> bool:
+    return isinstance(problem, SupervisedProblem) and isinstance(problem.method, OnCopies)
 
 
 class Unused(NamedTuple):
@@ -118,7 +123,7 @@ def _check_custom_model(problem: SupervisedProblem) -> None:
         return mismatched_layer(plain.problem, converted, expected, strict)
 
     _reject_layer(confirmed(loop, against_loop), "that of a plain PyTorch loop")
-    if not (is_large(problem) and problem.unbatched):  # which has one method, and it was just compared
+    if not (is_large(problem) and _is_on_copies(problem)):  # which has one method, and it was just compared
         _check_gradients(problem, cases)
     check_outputs(loop, [case.x for case in cases[:2]])
 

@@ -55,6 +55,11 @@ def disable_compilation(network: nn.Module) -> None:
             warn_once(RUNS_EAGERLY)
 
 
+def has_convolutions(network: nn.Module) -> bool:
+    """Return whether a model has a convolutional layer."""
+    return any(isinstance(module, nn.Conv1d | nn.Conv2d | nn.Conv3d) for module in network.modules())
+
+
 def has_hooks_or_custom_forward(module: nn.Module) -> bool:
     """Return whether a layer has hooks or an instance-level `forward`, and so may not behave like its class."""
     return "forward" in vars(module) or any(getattr(module, kind) for kind in HOOKS)

@@ -10,9 +10,6 @@ from ..task import Task
 if TYPE_CHECKING:
     from torch import nn
 
-LARGE_ROW_BYTES = {"cpu": 2**19, "cuda": 2**26}
-"""By device type, the model size from which copying parameters into a batch costs more than batching saves."""
-
 
 class ModelSpec(Frozen):
     """A model and its settings.

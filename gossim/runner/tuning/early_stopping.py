@@ -23,6 +23,7 @@ from ...base.errors import RunError
 from ...base.process.gc_control import gc_paused
 from ...base.process.memory import is_out_of_memory, release_memory
 from ...numeric.planes import TrainingFactory, TrainingPlane
+from ...problems.thresholds import THRESHOLDS
 from ...program import Op
 from ...scenario.derived import parameter_bytes, window_size
 from ...scenario.estimates.grouping import batching_key, groups_of
@@ -43,9 +44,6 @@ from .trial import Trial, TrialProgress
 
 WINDOW_GRADIENTS = 16
 """Gradients per worker between two decisions. A trial runs up to this much longer than necessary."""
-
-MAX_GROUPS = {"cpu": 12, "cuda": 2}
-"""The maximum number of groups of trials that take turns, and are therefore in memory together."""
 
 MARGIN = 1 + 1e-9
 """A variant is beaten only if it is slower by this factor, so that rounding in a mean never decides a tie."""
@@ -92,7 +90,7 @@ def batch_capacity(task: Task) -> int:
     """Return how many variants like that of `task` can race side by side with all their seeds."""
     device = task.identity.device or "cpu"
     key = batching_key(task.arm, task.seed, False, device)
-    return max(1, MAX_GROUPS[device] * key.most // task.scenario.repeats) if key else 1
+    return max(1, THRESHOLDS[device].resident_groups * key.most // task.scenario.repeats) if key else 1
 
 
 def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
@@ -148,7 +146,7 @@ class _Race:
         groups = groups_of(grouped, processes=1)
         has_failed = False
         try:
-            self._take_turns(map(self._together, groups), MAX_GROUPS[device])
+            self._take_turns(map(self._together, groups), THRESHOLDS[device].resident_groups)
         except Exception:  # a user's code may raise anything
             logging.getLogger("gossim").debug("a group failed; its trials now run one at a time", exc_info=True)
             has_failed = True

@@ -23,7 +23,7 @@ from ...cluster.topology.matchings import Matchings
 from ...cluster.topology.redrawn import RedrawnRegular
 from ...problems.data import load_data, outputs_of, task_of
 from ...problems.footprint import Footprint, footprint_of
-from ...problems.models._base import LARGE_ROW_BYTES
+from ...problems.thresholds import THRESHOLDS
 from ...timing.core.timeline import TIMELINE_INTERVALS
 from ...timing.settings.probe_grid import ProbeGrid
 from ..arm import Arm
@@ -264,7 +264,7 @@ def _state_changes(arm: Arm, end_s: float) -> float:
 def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts:
     """Estimate the memory of all rows on a CPU."""
     row_bytes = dim * arm.precision_bits // 8
-    if arm.problem and arm.problem.data and row_bytes >= LARGE_ROW_BYTES["cpu"]:
+    if arm.problem and arm.problem.data and row_bytes >= THRESHOLDS["cpu"].large_row_bytes:
         rows = large_rows(arm, peers)
     else:
         rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, row_bytes)))
@@ -308,7 +308,7 @@ def arm_footprint(arm: Arm) -> Footprint:
 
 
 def large_rows(arm: Arm, peers: float) -> float:
-    """Estimate how many distinct rows `execute.large_rows` stores at its peak."""
+    """Estimate how many distinct rows `numeric.large_rows` stores at its peak."""
     state = 1 + (arm.optimizer.state_vectors if arm.optimizer else 0)
     if averages_every_gradient(arm.algorithm, arm):  # the workers share their state
         rows = arm.workers + 2.0 * state

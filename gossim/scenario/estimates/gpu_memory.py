@@ -10,7 +10,7 @@ from contextlib import suppress
 
 from ...algorithms._base import averages_every_gradient
 from ...base.process.call_cache import cached_for_object
-from ...problems.models._base import LARGE_ROW_BYTES
+from ...problems.thresholds import THRESHOLDS
 from ...program import INITIAL_ROW, Combine, Probe
 from ...timing.world import World
 from ..arm import Arm
@@ -30,9 +30,6 @@ BATCH_ROWS = 6
 WAVE_SHARE = 1 / 16
 """The largest share of a GPU's memory that the results of one batch take; see `problems.device.wave_bytes`."""
 
-TILE_BYTES = 2**27
-"""The largest block of parameters that a probe converts to float64; see `execute.spread`."""
-
 
 def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     """Estimate the memory of an arm on a GPU with `total_bytes`. `dim` is the size of a custom model."""
@@ -44,7 +41,7 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     in_window = held
     if (1 + peers) * MOST_ROWS * arm.nodes * row_bytes > total_bytes:
         held, in_window = cached_for_object(arm, ("rows", row_bytes), lambda: _counted_rows(arm, row_bytes))
-    if arm.problem.data is None or row_bytes < LARGE_ROW_BYTES["cuda"]:
+    if arm.problem.data is None or row_bytes < THRESHOLDS["cuda"].large_row_bytes:
         stored: float = 2 * in_window + SHARED_ROWS  # the buffer exists twice while it grows
         in_batch = BATCH_ROWS * min(arm.nodes * row_bytes, WAVE_SHARE * total_bytes)
         probed = arm.nodes
@@ -54,7 +51,7 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
         stored = max(large_rows(arm, peers), counted) + BATCH_ROWS
         in_batch = 0.0
         probed = 0
-    in_probe = probed * row_bytes + min(TILE_BYTES, 8 * arm.workers * dim)
+    in_probe = probed * row_bytes + 8 * min(THRESHOLDS["cuda"].probe_tile_elements, arm.workers * dim)
     if arm.probe.gradient_gap:  # two gradients and their difference, in float64
         in_probe += max(1, probed) * (2 * row_bytes + 3 * 8 * dim)
     if arm.probe.measures or arm.probe.values:  # they get a copy of all parameters

@@ -13,7 +13,7 @@ from typing import NamedTuple, TypeVar
 from ...algorithms import Capability, capabilities_of
 from ...base.process.call_cache import cached_for_object
 from ...optimizers.from_torch import TorchSettings
-from ...problems.models._base import LARGE_ROW_BYTES
+from ...problems.thresholds import THRESHOLDS
 from ...timing.inspection.code import methods_used
 from ..arm import Arm
 from ..derived import parameter_bytes
@@ -22,17 +22,12 @@ from .cost import arm_footprint, cost
 Run = TypeVar("Run")
 
 MIN_GROUPED_STEPS = 64
-MAX_GROUPED_STEP_S = 5e-4
-MAX_GROUPED_ACTIVATIONS = 2**18
-"""Grouping does not speed up a run with fewer steps, or on a CPU one with longer steps, where arithmetic dominates."""
+"""Grouping does not speed up a run with fewer steps."""
 
 MAX_RUNS = 24
 
 NEED_OWN_BUFFER = {"log", "print", "loss", "learning_rate"}
 """The methods of a worker, besides `read`, that depend on the numbers of one run."""
-
-ROOM = {"cpu": (512, 2**22), "cuda": (8192, 2**27)}
-"""The maximum number of workers in a buffer, and of bytes of their parameters: on a CPU, about its cache size."""
 
 
 class BatchingKey(NamedTuple):
@@ -75,12 +70,12 @@ def _of_arm(arm: Arm, device: str) -> BatchingKey | None:
         return None
 
     row_bytes = parameter_bytes(arm)
-    workers, size_bytes = ROOM[device]
-    most = min(MAX_RUNS, min(workers, size_bytes // row_bytes) // arm.workers)
+    thresholds = THRESHOLDS[device]
+    most = min(MAX_RUNS, min(thresholds.buffer_workers, thresholds.buffer_bytes // row_bytes) // arm.workers)
     estimate = cost(arm, dim=row_bytes * 8 // arm.number_bits)
-    is_slow = device == "cpu" and estimate.work_s - estimate.clock_s > MAX_GROUPED_STEP_S * estimate.steps
-    is_slow |= device == "cpu" and arm_footprint(arm).activations * arm.batch_sizes[0] > MAX_GROUPED_ACTIVATIONS
-    if most < 2 or row_bytes >= LARGE_ROW_BYTES[device] or estimate.steps < MIN_GROUPED_STEPS or is_slow:
+    is_slow = estimate.work_s - estimate.clock_s > thresholds.grouped_step_s * estimate.steps
+    is_slow |= arm_footprint(arm).activations * arm.batch_sizes[0] > thresholds.grouped_activations
+    if most < 2 or row_bytes >= thresholds.large_row_bytes or estimate.steps < MIN_GROUPED_STEPS or is_slow:
         return None
 
     # Runs that stop at their targets end at different times, so they cannot share a clock.

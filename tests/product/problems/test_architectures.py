@@ -32,7 +32,7 @@ def test_ordinary_architectures_pass_for_ten_seeds(model, device, batch_size, se
     for seed in seeds:
         problem = problem_of(model, batch_size, seed, device=device)
         check_network(problem)
-        is_batched.add(problem.unbatched is None)
+        is_batched.add(problem.method.name != "copies")
     assert len(is_batched) == 1, "rounding must not decide how gradients are computed"
     if device == "cuda":
         assert is_batched == {model not in ("LSTM", "transformer_with_dropout")}

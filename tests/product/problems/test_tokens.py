@@ -131,7 +131,7 @@ def test_the_manifest_has_the_content_of_pythons_sources() -> None:
 def test_gradients_match_a_plain_torch_loop(model: str, more: dict[str, Any], text: dict[str, Any]) -> None:
     problem = problem_of(section(model, text, **more))
     check_network(problem)
-    assert (problem.unbatched is None) == (model == "bigram")
+    assert (problem.method.name == "vmap") == (model == "bigram")
     workers, steps = [0, 1, 2], [4, 0, 9]
     x = problem.initial() + 0.1 * torch.randn(
         3, problem.dim, dtype=torch.float64, generator=torch.Generator().manual_seed(1)

@@ -15,6 +15,7 @@ from gossim.numeric.functions import FUNCTIONS, adam_step
 from gossim.numeric.reference import Reference
 from gossim.optimizers.adam import AdamStep
 from gossim.problems.threads import threads_for_torch
+from gossim.problems.thresholds import THRESHOLDS
 from gossim.program import Program
 from gossim.testing import trajectory
 from support.engine import gradients_of
@@ -122,7 +123,7 @@ def test_any_program_in_any_windows_gives_the_same_rows(windows: list[list[Any]]
 def test_combining_in_turn_gives_the_same_bytes_for_any_program(windows):
     def probes(in_turn_bytes):
         seen = []
-        with patch("gossim.numeric.batched.IN_TURN_BYTES", in_turn_bytes):
+        with patch.dict(THRESHOLDS, cpu=THRESHOLDS["cpu"]._replace(in_turn_bytes=in_turn_bytes)):
             numeric = Batched(Curved(), lambda rows, _: seen.append(rows.clone()))
         for ops in windows:
             numeric.run(ops)
@@ -139,7 +140,7 @@ def test_combining_long_rows_in_turn_gives_the_same_bytes(threads):
     arm = only_arm(problem=problem, optimizer=OPTIMIZERS["nesterov"], **sections)
     with threads_for_torch(threads):
         in_turn = trajectory(arm)[2]
-        with patch("gossim.numeric.batched.IN_TURN_BYTES", 2**60):
+        with patch.dict(THRESHOLDS, cpu=THRESHOLDS["cpu"]._replace(in_turn_bytes=2**60)):
             torch.testing.assert_close(in_turn, trajectory(arm)[2], rtol=0, atol=0)
 
 

@@ -14,7 +14,7 @@ from hypothesis import HealthCheck, given, settings
 
 import gossim
 from gossim.algorithms._compression import SignFunction
-from gossim.numeric import large_rows, spread, tiled
+from gossim.numeric import spread, tiled
 from gossim.numeric.batched import Batched
 from gossim.numeric.functions import FUNCTIONS
 from gossim.numeric.large_rows import LargeRows
@@ -22,6 +22,7 @@ from gossim.numeric.recorder import stacked
 from gossim.numeric.reference import Reference
 from gossim.optimizers.adam import AdamStep
 from gossim.problems.threads import threads_for_torch
+from gossim.problems.thresholds import THRESHOLDS
 from gossim.program import INITIAL_ROW, Apply
 from gossim.program.expressions import Code, Expression
 from gossim.testing import trajectory
@@ -41,9 +42,9 @@ FEW = {"evaluate": {"train_samples": 10, "test_samples": 10}}
 
 
 @pytest.fixture(autouse=True)
-def all_models_are_large(pretend, monkeypatch):
+def all_models_are_large(pretend):
     pretend.all_models_are_large()
-    monkeypatch.setattr(large_rows, "CPU_TILE", 200)
+    pretend.thresholds(tile_elements=200)
 
 
 def executed(arm, gradients=16, freed_rows=3):
@@ -74,7 +75,7 @@ def test_any_program_gives_the_rows_of_the_reference(windows):
         return seen
 
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(large_rows, "CPU_TILE", 2)
+        patch.setitem(THRESHOLDS, "cpu", THRESHOLDS["cpu"]._replace(tile_elements=2))
         for kind, function in OTHER_FUNCTIONS.items():
             patch.setitem(FUNCTIONS, kind, function)
         for (stats, rows), (expected_stats, expected) in zip(probes(LargeRows), probes(Reference), strict=True):
@@ -146,7 +147,8 @@ def test_restored_rows_are_aligned_like_new_ones_on_a_gpu(pretend):
 
 
 def test_threads_are_reused_and_each_computes_on_one_core():
-    copies, both_started = gradients_of(only_arm(problem=PROBLEMS["conv"])).unbatched, threading.Barrier(2, timeout=60)
+    copies = gradients_of(only_arm(problem=PROBLEMS["conv"])).method.copies
+    both_started = threading.Barrier(2, timeout=60)
 
     def work(_):
         both_started.wait()
@@ -160,11 +162,11 @@ def test_threads_are_reused_and_each_computes_on_one_core():
 
 
 @pytest.mark.parametrize("freed_rows", [1, 10**6])
-def test_allreduce_takes_one_optimizer_step_for_all_workers(freed_rows, monkeypatch):
+def test_allreduce_takes_one_optimizer_step_for_all_workers(freed_rows, monkeypatch, pretend):
     calls = []
     adam = tiled.KERNELS[AdamStep]
     monkeypatch.setitem(tiled.KERNELS, AdamStep, lambda *arguments: calls.append(adam(*arguments)))
-    monkeypatch.setattr(large_rows, "CPU_TILE", 10**6)
+    pretend.thresholds(tile_elements=10**6)
     executor = executed(
         only_arm(algorithm={"name": "allreduce"}, optimizer=ADAMW, problem=DENSE, workers=8), 16, freed_rows
     )
@@ -216,7 +218,7 @@ def test_a_checkpoint_with_a_damaged_array_header_is_ignored(intact, damaged, pr
 
 
 @pytest.mark.parametrize("name", ["gosgd_push", "downpour"])
-def test_probes_in_tiles_equal_whole_ones(name, monkeypatch):
+def test_probes_in_tiles_equal_whole_ones(name, monkeypatch, pretend):
     probe = {"every_s": 0.25, "gradient_gap": True, "layers": True, "own_models": True}
     crash = {"name": "crash", "workers": [0], "at_s": 0.3}
     described = scenario(
@@ -224,7 +226,7 @@ def test_probes_in_tiles_equal_whole_ones(name, monkeypatch):
     )
     whole = gossim.run(described, executor="reference")
     monkeypatch.setattr(spread, "MAX_UNTILED_ELEMENTS", 0)
-    monkeypatch.setattr(spread, "TILE_ELEMENTS", 0)
+    pretend.thresholds(probe_tile_elements=0)
     in_tiles = gossim.run(described)
     for table in ("probes", "workers", "gaps", "layers", "own_models"):
         pd.testing.assert_frame_equal(getattr(in_tiles, table), getattr(whole, table), rtol=1e-9, atol=1e-12)

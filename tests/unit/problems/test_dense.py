@@ -20,7 +20,7 @@ from support.scenarios import DIGITS, only_arm
 @pytest.mark.parametrize("model", [{"name": "logistic"}, {"name": "mlp", "hidden": [7, 5]}])
 def test_explicit_gradients_match_autograd(model: dict[str, Any], dtype: str) -> None:
     problem = gradients_of(only_arm(problem={"model": model, "data": DIGITS, "batch_size": 6}, workers=9, dtype=dtype))
-    assert problem.dense
+    assert problem.has_formulas
     generator = torch.Generator().manual_seed(0)
     x = problem.initial() + 0.3 * torch.randn(9, problem.dim, generator=generator, dtype=problem.dtype)
     steps = np.arange(9) * 30  # from blocks of minibatches far apart

@@ -199,7 +199,7 @@ def test_r2_of_equal_targets_is_not_a_number() -> None:
 def test_training_with_a_custom_loss_matches_torch(own: dict[str, Any], loss: str) -> None:
     problem = problem_of({**own, "loss": f"{HERE}:{loss}"})
     check_network(problem)
-    assert problem.dense is None
+    assert not problem.has_formulas
     workers, steps = [0, 2], [3, 1]
     x = problem.initial() + torch.randn(2, problem.dim, dtype=torch.float64, generator=torch.Generator().manual_seed(1))
     together = problem.gradients(x, workers, steps)

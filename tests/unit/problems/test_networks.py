@@ -72,7 +72,7 @@ def by_torch(problem, x, worker, step):
 def test_every_gradient_method_matches_a_plain_loop(case: str) -> None:
     model, data, together = CASES[case]
     problem = problem_of(model, data)
-    assert (problem.unbatched is None) == together
+    assert (problem.method.name != "copies") == together
     noise = torch.Generator().manual_seed(1)
     x = problem.initial() + 0.05 * torch.randn(3, problem.dim, dtype=torch.float64, generator=noise)
     workers, steps = [0, 1, 2], [4, 0, 9]
@@ -81,7 +81,7 @@ def test_every_gradient_method_matches_a_plain_loop(case: str) -> None:
     close: dict[str, Any] = {"rtol": 1e-9, "atol": 1e-12}
     torch.testing.assert_close(alone, expected, **close)
     for at_once in (2**62, 2, 1):  # all together, in pieces, and a piece each
-        problem.at_once = at_once
+        problem.method.at_once = at_once
         torch.testing.assert_close(problem.gradients(x, workers, steps), expected, **close)
         moved = x.clone()
         problem.descend(moved, workers, steps, 0.9, 0.1)
@@ -210,7 +210,7 @@ def test_how_gradients_are_batched_does_not_depend_on_the_machine() -> None:
     few, many = (gradients_of(arm, workers=4, dtype="float32") for arm in arms)
     assert isinstance(few, SupervisedProblem)
     assert isinstance(many, SupervisedProblem)
-    assert abs(few.at_once - 2 * many.at_once) <= 1
+    assert abs(few.method.at_once - 2 * many.method.at_once) <= 1
     assert np.isfinite(few.losses(few.initial()).test_loss or np.nan)
 
 

@@ -441,7 +441,7 @@ def narrow_shortcut():
 def test_a_narrow_strided_convolution_keeps_the_default_layout() -> None:
     """With `channels_last`, its kernel corrupts memory, though only on some processors."""
     problem = problem_of("conv", model={"name": f"{__name__}:narrow_shortcut"}, data={"name": f"{__name__}:images"})
-    assert problem.unbatched.layout == torch.contiguous_format
+    assert problem.method.copies.layout == torch.contiguous_format
     network = narrow_shortcut().double()
     torch.nn.utils.vector_to_parameters(problem.initial(), network.parameters())
     samples, targets, _ = problem.batch([0], [0])
@@ -460,7 +460,7 @@ def test_threads_change_nothing_about_convolutions(layout: str) -> None:
         torch.set_num_threads(threads)
         try:
             problem = problem_of("conv", model={"name": model}, data=data)
-            assert (problem.unbatched.layout == torch.channels_last) == (layout == "channels_last")
+            assert (problem.method.copies.layout == torch.channels_last) == (layout == "channels_last")
             rows = torch.randn(7, problem.dim, dtype=problem.dtype, generator=generator) / 3 if rows is None else rows
             losses = problem.losses(rows[0])  # first, where copies are made that gradients use too
             found.append((problem.gradients(rows, [0, 1, 2, 0, 1, 2, 0], range(7)), losses))

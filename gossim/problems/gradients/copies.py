@@ -11,49 +11,31 @@ from collections.abc import Callable, Collection, Sequence
 from concurrent.futures import ThreadPoolExecutor, wait
 from functools import partial
 from queue import SimpleQueue
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, TypeVar
 
 import torch
 from torch import nn
 
 from ...base.errors import InputError, RunError, error_line
-from ..device import is_gpu
+from ..device import is_gpu, thresholds_of
+from ..problem import Tensors
 from ..sampling.samples import Inputs, map_inputs
 from ..threads import one_thread
+from .batch import Batch
 from .dropout import Draws, keyed_draws
 from .frozen import copy_sharing_frozen, share_frozen
-from .layers import in_eval_mode, learned_parameters
+from .layers import has_convolutions, in_eval_mode, learned_parameters
 from .norms import Norms, Statistics
 from .objective import Objective, Prediction
 
-Tensors = Sequence[torch.Tensor]
-"""Parameters or their gradients, in the shapes and the order of the model's parameters."""
-
 Result = TypeVar("Result")
-
-CONVOLUTIONS = {nn.Conv1d, nn.Conv2d, nn.Conv3d}
-
-COLLECTED_BYTES = 2**20
-"""The total size of the gradients that a copy of the model may hold until the end of a backward pass."""
-
-
-class Batch(NamedTuple):
-    """Inputs `(B, ...)`, labels `(B,)` or targets `(B, outputs)`, and the key for the random draws of layers."""
-
-    inputs: Inputs
-    labels: torch.Tensor
-    key: torch.Tensor
-
-    def row(self, number: int) -> Batch:
-        """Return one of several batches that are stacked along a first dimension."""
-        return Batch(map_inputs(lambda values: values[number], self.inputs), self.labels[number], self.key[number])
 
 
 class _GradientSink:
     """Moves the gradient of each of the `leaves` to its place in `out`, and frees it.
 
     A hook does so as soon as the gradient exists, while it is in the cache. The smallest gradients, up to a total of
-    `COLLECTED_BYTES`, are instead collected after the backward pass, which is faster than a hook for each.
+    `collected_bytes`, are instead collected after the backward pass, which is faster than a hook for each.
     """
 
     def __init__(self, leaves: Tensors):
@@ -63,7 +45,7 @@ class _GradientSink:
         total_bytes = 0
         for position, leaf in sorted(enumerate(leaves), key=lambda item: item[1].nbytes):
             total_bytes += leaf.nbytes
-            if total_bytes <= COLLECTED_BYTES:
+            if total_bytes <= thresholds_of(leaf.device).collected_bytes:
                 self.collected.append((position, leaf))
             else:
                 leaf.register_post_accumulate_grad_hook(partial(self.take, position))
@@ -183,7 +165,7 @@ class Copies:
         draws: Draws,
         norms: Norms | None,
         objective: Objective,
-        sample: tuple[Inputs, torch.Tensor],
+        device: torch.device,
         borrows: bool,
         is_built_in: bool = False,
     ):
@@ -192,7 +174,7 @@ class Copies:
         self.norms = norms
         self.objective = objective
         self.borrows = borrows
-        self.on_gpu = is_gpu(sample[1].device)
+        self.on_gpu = is_gpu(device)
         self.layout = self._fastest_layout() if is_built_in else torch.contiguous_format
         self.copies: list[Copy] = []
         self.reached = Reached()
@@ -254,7 +236,7 @@ class Copies:
         """
         layers = list(self.network.modules())
         kinds = set(map(type, layers))
-        if not kinds & CONVOLUTIONS or nn.GroupNorm in kinds or self.objective.autocast:
+        if not has_convolutions(self.network) or nn.GroupNorm in kinds or self.objective.autocast:
             return torch.contiguous_format
         pointwise = (layer for layer in layers if isinstance(layer, nn.Conv2d) and layer.kernel_size == (1, 1))
         if any(layer.stride != (1, 1) for layer in pointwise):

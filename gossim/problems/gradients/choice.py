@@ -1,0 +1,102 @@
+"""Choose the gradient method of a problem.
+
+Each method rounds sums differently, and results must be reproducible, so the choice never depends on a measured time.
+On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, NamedTuple
+
+import torch
+
+from ..counter_random import normals
+from ..device import is_gpu
+from .formulas import Formulas, formulas_of
+from .layers import has_convolutions
+from .method import GradientMethod, rows_per_wave
+from .objective import Convention
+from .on_copies import OnCopies
+from .rounding import Case, batching_mismatch, confirmed
+from .trial import ModelTraits, run_trials
+from .vmapped import Vmapped
+
+if TYPE_CHECKING:
+    from .supervised import SupervisedProblem
+
+MAX_VMAP_BYTES = 2**24
+"""The maximum activation size of one gradient for `vmap` on a CPU. Larger gradients are faster one at a time."""
+
+
+class Choice(NamedTuple):
+    """The `method` for a model and its data, the `reason` for it, and what the trials have found out about the model.
+
+    Other problems with the same model and data take it over, and skip the trials.
+    """
+
+    method: type[GradientMethod]
+    reason: str
+    convention: Convention
+    traits: ModelTraits = ModelTraits()
+
+
+def choose_method(problem: SupervisedProblem) -> Choice:
+    """Return the first of `Formulas`, `Vmapped` and `OnCopies` that applies. The problem's module stays unchanged."""
+    convention = problem.objective.convention
+    if not _reason_against_batching(problem) and formulas_of(problem):
+        return Choice(Formulas, "it is a linear model, or has only linear layers and ReLU", convention)
+
+    traits = run_trials(problem, problem.largest_batch)
+    if reason := reason_against_vmap(problem, traits):
+        return Choice(OnCopies, reason, convention, traits)
+
+    batched = Choice(Vmapped, "vmap gives its gradients", convention, traits)
+    if _vmap_agrees(problem.candidate(batched)):
+        return batched
+    return Choice(OnCopies, "vmap does not give its gradients", convention, traits)
+
+
+def reason_against_vmap(problem: SupervisedProblem, traits: ModelTraits) -> str | None:
+    """Return why `vmap` is wrong or slow for a model, as far as that is known without trying it, or None."""
+    if reason := _reason_against_batching(problem):
+        return reason
+    if problem.large_rows:
+        return "it is so large that its rows are never stacked"
+    if traits.from_torch:
+        return "it draws from PyTorch's global generator"
+    if traits.hooked:
+        return "it uses gradient hooks"
+
+    activation_bytes = traits.activation_bytes(problem.largest_batch)
+    if is_gpu(problem.device):
+        fits = rows_per_wave(problem, activation_bytes) > 1
+    elif has_convolutions(problem.network):
+        return "a CPU computes convolutions faster one at a time"
+    else:
+        fits = activation_bytes <= MAX_VMAP_BYTES
+    return None if fits else "its activations are large"
+
+
+def _reason_against_batching(problem: SupervisedProblem) -> str | None:
+    """Return why the minibatches of several workers cannot go through the model together, or None."""
+    samples = problem.samples
+    if samples.input_names or samples.batches:
+        return "its samples are dictionaries, or are collated"
+    if samples.task == "classification" and samples.ignores_labels:
+        return "its loss ignores some labels"
+    if problem.objective.autocast:
+        return "it uses autocast"
+    if problem.objective.convention.is_opaque:
+        return "it has no tensor of outputs"
+    return None
+
+
+def _vmap_agrees(candidate: SupervisedProblem) -> bool:
+    """Return whether `vmap` supports all operations of the model and gives the right gradients in a trial."""
+    x = candidate.initial()
+    noise = normals(torch.tensor([1], device=x.device), candidate.dim, x.dtype)[0]
+    cases = [Case(x, 0, 0), Case(x + 0.1 * noise, 0, 1)]
+    try:
+        return confirmed(candidate, lambda problem, strict: batching_mismatch(problem, cases, strict)) is None
+    except Exception:  # errors of the model itself are reported when its gradients are checked
+        return False

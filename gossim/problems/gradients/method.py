@@ -1,0 +1,98 @@
+"""The interface of a gradient method, which decides how the gradients of a wave are computed."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Iterable, Iterator, Sequence
+from typing import ClassVar
+
+import torch
+
+from ...program.expressions import Selection
+from ..device import is_gpu, wave_bytes
+from ..problem import Factor, Numbers, Problem, Tensors, move
+from .batch import Batch
+from .dropout import keyed_draws
+from .network_problem import Chunks, NetworkProblem
+from .norms import Statistics
+from .objective import Prediction
+from .sampled import SampledProblem
+
+CPU_WAVE_BYTES = 2**25
+"""The maximum activation size of one batched call on a CPU. Beyond it, cache misses cost more than batching saves."""
+
+
+class GradientMethod(ABC):
+    """Computes the gradients and outputs of a model. The defaults call the problem's own module, one row at a time.
+
+    A method keeps no reference to its problem. Problems that differ only in their workers' samples can therefore share
+    one, and no reference cycle keeps tensors alive after a run.
+
+    Attributes:
+        name: Its name in the manifest.
+    """
+
+    name: ClassVar[str]
+
+    def gradient(self, problem: SampledProblem, x: torch.Tensor, batch: Batch) -> torch.Tensor:
+        """Return ∇L at `x`, `(dim,)`, from an ordinary forward and backward pass."""
+        leaves = leaves_at(problem, x.detach())
+        with keyed_draws(problem.draws, batch.key):
+            loss = problem.objective.mean(problem.at(leaves), batch.inputs, batch.labels)
+            grads = torch.autograd.grad(loss, list(leaves.values()), allow_unused=True, materialize_grads=True)
+        return torch.cat([grad.flatten() for grad in grads])
+
+    @abstractmethod
+    def gradients(self, problem: SampledProblem, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
+        """Return the gradients at all rows of `x`, `(rows, dim)`, whose minibatches have the same size."""
+
+    def write_gradients(
+        self, problem: SampledProblem, x: Tensors, workers: Numbers, steps: Numbers, out: Tensors
+    ) -> None:
+        """Write the gradient at each row of `x` into the corresponding row of `out`, without stacking the rows."""
+        Problem.write_gradients(problem, x, workers, steps, out)
+
+    def descend(
+        self, problem: SampledProblem, x: torch.Tensor, workers: Numbers, steps: Numbers, keep: Factor, rate: Factor
+    ) -> None:
+        """Update x ← keep · x − rate · ∇L at each row of `x`, in place."""
+        move(x, problem.gradients(x, workers, steps), keep, rate)
+
+    def selected_gradients(
+        self, problem: SampledProblem, x: torch.Tensor, selections: Sequence[tuple[int, Selection]]
+    ) -> torch.Tensor:
+        """Return the gradient at each row of `x`, for pairs `(worker, selection)`."""
+        return Problem.selected_gradients(problem, x, selections)
+
+    def predictions(
+        self, problem: SampledProblem, x: torch.Tensor, statistics: Statistics, chunks: Chunks
+    ) -> Iterator[Prediction]:
+        """Yield the prediction in eval mode for each chunk."""
+        return NetworkProblem.predictions(problem, x, statistics, chunks)
+
+    def fixed_batches(self, workers: int) -> list[range]:
+        """Return groups of workers to compute together if a gradient's rounding depends on its batch, or else none."""
+        return []
+
+    def require_gradients(self, names: Iterable[str]) -> None:
+        """Make later gradients raise RunError if one of these parameters gets a gradient from only some minibatches.
+
+        In a batched computation, the samples cannot decide which parameters are used.
+        """
+        return
+
+    def for_float64(self, precise: SampledProblem) -> GradientMethod:
+        """Return a method with the same arithmetic for the problem in float64."""
+        return self
+
+
+def leaves_at(problem: NetworkProblem, x: torch.Tensor) -> dict[str, torch.Tensor]:
+    """Return the parameters in `x`, `(..., dim)`, by name, as tensors that require gradients."""
+    return {name: part.detach().requires_grad_() for name, part in problem.unflatten(problem.protected(x)).items()}
+
+
+def rows_per_wave(problem: Problem, activation_bytes: int) -> int:
+    """Return how many gradients one batched call may compute, given the activations of one gradient."""
+    if not is_gpu(problem.device):
+        return max(1, CPU_WAVE_BYTES // activation_bytes)
+    return max(1, wave_bytes(problem.device) // (problem.row_bytes + activation_bytes))

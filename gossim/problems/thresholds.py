@@ -1,0 +1,78 @@
+"""The sizes at which each kind of device changes how it computes. This module does not import torch.
+
+Some of them affect rounding, so none depends on a measured time.
+"""
+
+from __future__ import annotations
+
+import math
+from typing import NamedTuple
+
+
+class Thresholds(NamedTuple):
+    """The thresholds of one kind of device. A *row* is one parameter vector.
+
+    Attributes:
+        large_row_bytes: The model size from which copying rows into a batch costs more than batching saves.
+        tile_elements: The part of a large row that one operation processes. A CPU keeps a few of them in its cache.
+        probe_tile_elements: The number of parameters that a probe converts to float64 at a time.
+        in_turn_bytes: The size from which gathering and scattering a row costs more than a call for each row.
+        collected_bytes: The total size of the gradients that a copy of a model holds until its backward pass ends.
+        evaluation_bytes: The activations of one evaluation chunk, estimated from what a gradient would save.
+        convolution_bytes: The same for a convolutional model, whose activations should stay in a CPU's cache.
+        convolution_samples: The number of samples that such a model evaluates at a time even if they exceed that.
+        buffer_workers: The maximum number of workers in a buffer that several runs share.
+        buffer_bytes: The maximum size of their parameters. On a CPU, it is about the size of the cache.
+        grouped_step_s: The duration of a step above which arithmetic dominates, so that runs gain nothing from a group.
+        grouped_activations: The number of activations of a minibatch above which the same holds.
+        resident_groups: The maximum number of groups of trials that take turns, and are therefore in memory together.
+    """
+
+    large_row_bytes: int
+    tile_elements: int
+    probe_tile_elements: int
+    in_turn_bytes: float
+    collected_bytes: float
+    evaluation_bytes: int
+    convolution_bytes: int
+    convolution_samples: int
+    buffer_workers: int
+    buffer_bytes: int
+    grouped_step_s: float
+    grouped_activations: float
+    resident_groups: int
+
+
+THRESHOLDS = {
+    "cpu": Thresholds(
+        large_row_bytes=2**19,
+        tile_elements=2**17,
+        probe_tile_elements=2**18,
+        in_turn_bytes=2**15,
+        collected_bytes=2**20,
+        evaluation_bytes=2**27,
+        convolution_bytes=2**23,
+        convolution_samples=50,
+        buffer_workers=512,
+        buffer_bytes=2**22,
+        grouped_step_s=5e-4,
+        grouped_activations=2**18,
+        resident_groups=12,
+    ),
+    "cuda": Thresholds(
+        large_row_bytes=2**26,
+        tile_elements=2**24,
+        probe_tile_elements=2**24,
+        in_turn_bytes=math.inf,
+        collected_bytes=2**20,
+        evaluation_bytes=2**27,
+        convolution_bytes=2**23,
+        convolution_samples=50,
+        buffer_workers=8192,
+        buffer_bytes=2**27,
+        grouped_step_s=math.inf,
+        grouped_activations=math.inf,
+        resident_groups=2,
+    ),
+}
+"""The thresholds by device type."""
