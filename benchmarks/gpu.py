@@ -1,125 +1,272 @@
-"""Compare the simulator on a GPU with single models one after the other, and with the fastest that the GPU allows.
+"""Time a gradient step of gossim on a GPU, beside the script that a researcher would write instead.
 
-    python -m benchmarks.gpu [DTYPE [DEVICE [SMALL]]]   float32 or tf32, on cuda; `float32 cpu 1` is a quick trial
+    python -m benchmarks.gpu [JOB ...] [--dtype tf32] [--cifar10 DIR] [--device cpu]
 
-The shortest possible time, the floor, is the longer of two: the time of all multiplications and additions at the speed
-of a large matrix product on the same device, and the time to read and write all parameters and gradients once at the
-speed of a copy. `gossim doctor` checks that the GPU's results are right.
+The script has a module and an optimizer for each of up to eight workers, its data on the device, and PyTorch's
+defaults, which allow TF32 in convolutions. It is not compiled, and neither communicates nor augments nor evaluates.
+Both are timed in the steady state, in the same process. The time until the first step includes gossim's checks.
 """
 
 from __future__ import annotations
 
-import statistics
-import sys
+import argparse
+import gc
+import itertools
 import time
 from collections.abc import Callable
-from functools import partial
-from typing import Any
+from contextlib import ExitStack, suppress
+from importlib.util import find_spec
+from typing import Any, NamedTuple
+from unittest.mock import patch
 
-import pandas as pd
 import torch
-from rich.console import Console
-from rich.table import Table
-from torch.utils.flop_counter import FlopCounterMode
+from torch import nn
 
 import gossim
-from benchmarks.arms import RATE, arm_of
-from benchmarks.whole import CNN, DIGITS, simulate
-from benchmarks.work import PUSH, RATES, scenario_of
-from gossim.base.errors import InputError
-from gossim.problems.build import build
-from gossim.problems.device import device_named, repeatable
-from gossim.problems.problem import Problem
-from gossim.scenario.arm import Arm
+from gossim.numeric.batched import ParameterBuffer
+from gossim.numeric.large_rows import LargeRows
+from gossim.problems.device import device_name, device_named
+from gossim.problems.gradients.objective import outputs_in
+from gossim.problems.gradients.supervised import SupervisedProblem
+from gossim.problems.sampling.samples import samples_of
+from gossim.problems.settings import ProblemSettings
 
-REPETITIONS = 5
+WARM_UP_WAVES = 12
+WARM_UP_S = 0.5
+TIMED_WAVES = 8
+TIMED_S = 1.2
+"""The least number of waves, and of seconds, before the timing and during it."""
 
-WORK: list[tuple[str, dict[str, Any], int, int]] = [
-    ("logistic", {"model": {"name": "logistic"}, **DIGITS}, 10_000, 50),
-    ("mlp 64-128-10", {"model": {"name": "mlp", "hidden": [128]}, **DIGITS}, 1000, 100),
-    ("gosgd_cnn", CNN, 8, 200),
-    ("gosgd_cnn", CNN, 64, 100),
-    ("gosgd_cnn", CNN, 256, 50),
-]
-"""Name, problem, number of workers, steps of each."""
+SCRIPT_WORKERS = 8
+SCRIPT_SAMPLES = 1024
 
+PULL = {"algorithm": {"name": "gosgd_pull", "pull_probability": 0.1}}
+RING = {"algorithm": "dpsgd", "topology": "ring"}
+DILOCO = {
+    "algorithm": {"name": "diloco", "period": 50, "outer": {"learning_rate": 0.7, "momentum": 0.9, "nesterov": True}}
+}
 
-def unbatched(problem: Problem, arm: Arm, steps: int) -> int:
-    """Compute gradients and take steps for at most eight models, one after the other. Returns gradient steps."""
-    x = problem.initial().repeat(arm.workers, 1)
-    for step in range(steps):
-        for worker in range(min(arm.workers, 8)):
-            x[worker] -= RATE * problem.gradient(x[worker], worker, step)
-    return steps * min(arm.workers, 8)
+SGD = {"learning_rate": 0.01}
+MOMENTUM = {"learning_rate": 0.01, "momentum": 0.9, "weight_decay": 1e-4}
+ADAMW = {"name": "adamw", "learning_rate": 3e-4, "clip_norm": 1}
 
 
-def rate(device: torch.device, work: Callable[[], int]) -> float:
-    """Return the amount of work per second, after the device has finished all of it."""
-    began = time.perf_counter()
-    done = work()
-    if device.type == "cuda":
-        torch.cuda.synchronize(device)
-    return done / (time.perf_counter() - began)
+class Job(NamedTuple):
+    """The sections of a scenario. A job with AdamW uses autocast to bfloat16."""
+
+    model: dict[str, Any]
+    data: dict[str, Any]
+    batch_size: int
+    workers: int
+    arm: dict[str, Any]
+    optimizer: dict[str, Any] = SGD
+
+    @property
+    def problem(self) -> dict[str, Any]:
+        evaluate = {"train_samples": 8, "test_samples": 8}
+        problem = {"model": self.model, "data": self.data, "batch_size": self.batch_size, "evaluate": evaluate}
+        return problem | {"autocast": "bfloat16"} if self.optimizer is ADAMW else problem
 
 
-def floor_per_s(problem: Problem, device: torch.device) -> float:
-    """Return the gradient steps per second that the device's arithmetic and memory would allow."""
-    with FlopCounterMode(display=False) as counted:
-        problem.gradient(problem.initial(), 0, 0)
-    size = 4096 if device.type == "cuda" else 512
-    a = torch.randn(size, size, device=device)
-    flops_per_s = 2 * size**3 * rate(device, lambda: len([torch.mm(a, a) for _ in range(20)]))
-    bytes_per_s = 2 * a.nbytes * rate(device, lambda: len([a.clone() for _ in range(20)]))
-    moved = 4 * problem.dim * 4  # x read and written, the gradient written and read
-    return 1 / max(counted.get_total_flops() / flops_per_s, moved / bytes_per_s)
+def own(name: str, **arguments: Any) -> dict[str, Any]:
+    """Return the section for a model or a data set in `benchmarks.networks`."""
+    return {"name": f"benchmarks.networks:{name}", **arguments}
 
 
-def print_sharing(device: str, dtype: str, small: bool) -> None:
-    """Print the speedup of 12 runs of 8 workers that share a parameter buffer, and how their losses differ."""
-    for mlp in (False, True):
-        each = partial(scenario_of, PUSH, steps=300 if small else 2000, mlp=mlp)
-        shared, began = {"device": device, "dtype": dtype}, time.perf_counter()
-        together, between = gossim.run(each(rates=RATES) | shared | {"repeats": 3}).probes, time.perf_counter()
-        singles = [gossim.run(each(rates=[own]) | shared | {"seed": seed}).probes for own in RATES for seed in range(3)]
-        gain = (time.perf_counter() - between) / (between - began)
-        error = abs(together["train_loss"] / pd.concat(singles, ignore_index=True)["train_loss"] - 1).max()
-        print(
-            f"{'MLP' if mlp else 'logistic'}, 12 runs together: {gain:.1f} times as fast; losses differ by {error:.1e}"
-        )
+def all_jobs(cifar10_directory: str | None) -> dict[str, Job]:
+    cifar10 = {"name": "cifar10", "directory": cifar10_directory}
+    augmented = cifar10 | {"augment": {"crop": 32, "padding": 4, "flip": True}}
+    mnist = own("images", channels=1, side=28)
+    text = {"name": "python_source", "context": 256}
+    gpt = {"name": "gpt", "layers": 6, "width": 384, "heads": 6}
+    small = {"vocabulary": 256, "length": 256}
+    large = {"vocabulary": 50304, "length": 512}
+
+    return {
+        "cnn": Job({"name": "gosgd_cnn"}, cifar10, 20, 8, PULL),
+        "cnn_allreduce": Job({"name": "gosgd_cnn"}, cifar10, 20, 8, {"algorithm": "allreduce"}),
+        "resnet20": Job({"name": "resnet", "depth": 20, "norm": "batch"}, augmented, 32, 16, RING, MOMENTUM),
+        "resnet18": Job(own("resnet"), own("images", channels=3, side=32), 32, 8, RING, MOMENTUM),
+        "lenet": Job({"name": "lenet"}, mnist, 16, 256, RING),
+        "lstm": Job({"name": "lstm", "width": 256, "layers": 2}, text | {"context": 64}, 16, 8, RING),
+        "gpt": Job(gpt, text, 16, 4, DILOCO, ADAMW),
+        "gpt_dropout": Job(gpt | {"dropout": 0.2}, text, 16, 4, DILOCO, ADAMW),
+        "decoder": Job(
+            own("Decoder", layers=6, width=384, dropout=0.2, **small), own("tokens", **small), 16, 4, DILOCO, ADAMW
+        ),
+        "decoder_124m": Job(own("Decoder", layers=12, width=768, **large), own("tokens", **large), 8, 4, DILOCO, ADAMW),
+        "llama": Job(own("llama"), own("tokens", **small), 16, 4, DILOCO, ADAMW),
+        "llama_causal": Job(own("llama", attention="causal"), own("tokens", **small), 16, 4, DILOCO, ADAMW),
+        "tanh": Job(own("tanh_mlp", inputs=784, width=128), mnist, 32, 8, PULL),
+        "tiny": Job(own("tanh_mlp", inputs=64, width=32), own("images", channels=1, side=8), 8, 2048, PULL),
+        "dense": Job({"name": "mlp", "hidden": [128]}, mnist, 32, 8, PULL),
+        "digits": Job({"name": "mlp", "hidden": [128]}, {"name": "digits"}, 8, 8, PULL),
+    }
+
+
+class Timed(BaseException):
+    """Ends a run as soon as it has been timed."""
+
+
+class Watch:
+    """Counts waves of gradients, and times them after a warm-up.
+
+    Attributes:
+        start_s: The time from its creation until the first step.
+        gradient_s: The time per gradient.
+        method: gossim's gradient method.
+    """
+
+    def __init__(self, device: torch.device):
+        self.device = device
+        self.start_s = 0.0
+        self.gradient_s = 0.0
+        self.method = ""
+        self._is_warm = False
+        self._restart()
+
+    def _restart(self) -> None:
+        self._synchronize()
+        self._begun_s = time.perf_counter()
+        self._waves = 0
+        self._gradients = 0
+
+    def _synchronize(self) -> None:
+        if self.device.type == "cuda":
+            torch.cuda.synchronize()
+
+    def start(self) -> None:
+        """Mark the first step. Later calls do nothing."""
+        if not self.start_s:
+            self.start_s = time.perf_counter() - self._begun_s
+            self._restart()
+
+    def count(self, gradients: int) -> None:
+        """Count one wave. Raises Timed."""
+        self._waves += 1
+        self._gradients += gradients
+        elapsed_s = time.perf_counter() - self._begun_s
+        if not self._is_warm and self._waves > WARM_UP_WAVES and elapsed_s > WARM_UP_S:
+            self._is_warm = True
+            self._restart()
+        elif self._is_warm and self._waves > TIMED_WAVES and elapsed_s > TIMED_S:
+            self._synchronize()
+            self.gradient_s = (time.perf_counter() - self._begun_s) / self._gradients
+            raise Timed
+
+
+def time_gossim(job: Job, device: torch.device, dtype: str) -> Watch:
+    watch = Watch(device)
+    depth = 0
+
+    def counting(method: Callable[..., Any]) -> Callable[..., Any]:
+        def counted(problem: SupervisedProblem, x: Any, workers: Any, *others: Any) -> Any:
+            nonlocal depth
+            depth += 1
+            try:
+                result = method(problem, x, workers, *others)
+            finally:
+                depth -= 1
+            if watch.start_s and not depth:  # the methods call each other
+                watch.method = problem.method.name
+                watch.count(len(workers))
+            return result
+
+        return counted
+
+    def starting(run: Callable[..., None]) -> Callable[..., None]:
+        def started(*arguments: Any) -> None:
+            watch.start()
+            run(*arguments)
+
+        return started
+
+    scenario = {
+        "workers": job.workers,
+        "repeats": 1,
+        "until": {"steps": 20_000},
+        "problem": job.problem,
+        "optimizer": job.optimizer,
+        "dtype": dtype,
+        "probe": {"every_s": 1e5},
+        "compute": {"time_s": {"distribution": "lognorm", "s": 0.25, "scale": 0.1}},
+        "arms": {"timed": job.arm},
+    }
+    with ExitStack() as patches, suppress(Timed):
+        for name in ("gradients", "descend", "write_gradients"):
+            patches.enter_context(patch.object(SupervisedProblem, name, counting(getattr(SupervisedProblem, name))))
+        for executor in (ParameterBuffer, LargeRows):
+            patches.enter_context(patch.object(executor, "run", starting(executor.run)))
+        gossim.run(scenario, device=device.type, quiet=True, jobs=1, limits=False)
+    return watch
+
+
+def time_script(job: Job, device: torch.device) -> Watch:
+    settings = ProblemSettings.model_validate(job.problem)
+    samples = samples_of(settings.data, torch.float32, device)
+    inputs, labels = (part.contiguous() for part in samples.read(samples.train, slice(SCRIPT_SAMPLES)))
+    uses_adamw = job.optimizer is ADAMW
+
+    workers = []
+    for _ in range(min(job.workers, SCRIPT_WORKERS)):
+        network = settings.model.network(samples.shape, samples.classes).to(device)
+        if uses_adamw:
+            optimizer = torch.optim.AdamW(network.parameters(), ADAMW["learning_rate"], fused=device.type == "cuda")
+        else:
+            options = {key: value for key, value in job.optimizer.items() if key != "learning_rate"}
+            optimizer = torch.optim.SGD(network.parameters(), job.optimizer["learning_rate"], **options)
+        workers.append((network, optimizer))
+
+    watch = Watch(device)
+    with suppress(Timed):
+        for network, optimizer in itertools.cycle(workers):
+            chosen = torch.randint(len(inputs), (job.batch_size,), device=device)
+            optimizer.zero_grad()
+            with torch.autocast(device.type, torch.bfloat16, enabled=uses_adamw):
+                logits = outputs_in(network(inputs[chosen]))
+                loss = nn.functional.cross_entropy(logits.flatten(0, -2), labels[chosen].flatten())
+            loss.backward()
+            if uses_adamw:
+                nn.utils.clip_grad_norm_(network.parameters(), ADAMW["clip_norm"])
+            optimizer.step()
+            watch.count(1)
+    return watch
 
 
 def main() -> None:
-    dtype, device_name, small = [*sys.argv[1:], *["float32", "cuda", ""][len(sys.argv) - 1 :]]
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("jobs", nargs="*", metavar="JOB", help=f"by default all: {', '.join(all_jobs(None))}")
+    parser.add_argument("--dtype", default="float32", choices=["float32", "tf32"])
+    parser.add_argument("--device", default="cuda", choices=["cuda", "cpu"])
+    parser.add_argument("--cifar10", metavar="DIR", help="the folder of CIFAR-10, which is otherwise downloaded")
+    options = parser.parse_args()
+
+    jobs = all_jobs(options.cifar10)
+    if unknown := set(options.jobs) - jobs.keys():
+        parser.error(f"unknown jobs: {', '.join(sorted(unknown))}")
     try:
-        device = device_named(device_name)
-    except InputError as error:
-        sys.exit(f"error: {error}")
-    print_sharing(device.type, dtype, bool(small))
-    with repeatable(device, dtype):
-        table = measured(device, dtype, bool(small))
-    console = Console(width=110)
-    console.print(table)
-    where = torch.cuda.get_device_name(device) if device.type == "cuda" else "CPU"
-    console.print(f"{where}; torch {torch.__version__}; {dtype}", highlight=False)
+        device = device_named(options.device)
+    except gossim.InputError as error:
+        parser.error(str(error))
 
+    print(f"{device_name(device)}; PyTorch {torch.__version__}; {options.dtype}\n")
+    print("| job | workers | method | first step, s | script, µs | gossim, µs | × script |")
+    print("|---|--:|---|--:|--:|--:|--:|")
+    for name in options.jobs or jobs:
+        if name.startswith("llama") and not find_spec("transformers"):
+            print(f"| {name} | | skipped: it needs transformers | | | | |")
+            continue
 
-def measured(device: torch.device, dtype: str, small: bool) -> Table:
-    table = Table("work", "workers", "simulator,\nsteps/s", "one by one,\nper s", "ratio", "floor,\nper s", "ratio")
-    for name, settings, workers, steps in WORK:
-        workers, steps = (8, 5) if small else (workers, steps)
-        arm = arm_of(settings, workers, {"gradient_steps": steps * workers}).model_copy(update={"dtype": dtype})
-        assert arm.problem
-        problem = build(arm.problem, workers, 0, dtype, device)
-        simulate(problem, arm)  # once to warm up
-        pairs = [
-            (rate(device, lambda: simulate(problem, arm)), rate(device, lambda: unbatched(problem, arm, steps)))  # noqa: B023
-            for _ in range(2 if small else REPETITIONS)
-        ]
-        ours, theirs = (statistics.median(column) for column in zip(*pairs, strict=True))
-        ratio, floor = statistics.median(a / b for a, b in pairs), floor_per_s(problem, device)
-        cells = (f"{ours:,.0f}", f"{theirs:,.0f}", f"{ratio:.1f}", f"{floor:,.0f}", f"{ours / floor:.2f}")
-        table.add_row(name, str(workers), *cells)
-    return table
+        ours = time_gossim(jobs[name], device, options.dtype)
+        script = time_script(jobs[name], device)
+        times = f"{1e6 * script.gradient_s:,.0f} | {1e6 * ours.gradient_s:,.0f}"
+        ratio = script.gradient_s / ours.gradient_s
+        print(
+            f"| {name} | {jobs[name].workers} | {ours.method} | {ours.start_s:.1f} | {times} | {ratio:.1f} |",
+            flush=True,
+        )
+        gc.collect()
+        torch.cuda.empty_cache()
 
 
 if __name__ == "__main__":

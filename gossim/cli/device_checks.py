@@ -12,6 +12,9 @@ from .._version import __version__
 from ..base.errors import error_line
 from ..base.formatting import readable_bytes
 from ..problems import device as devices
+from ..problems.build import build
+from ..problems.checks.replays import replays_are_exact
+from ..problems.settings import ProblemSettings
 from ..profiling import Stopwatch
 from ..runner.run import run
 from ..scenario.estimates.machine import cores, machine_bytes, torch_supports_cuda, visible_gpus
@@ -40,12 +43,16 @@ class Diagnosis(NamedTuple):
     Attributes:
         errors: For each dtype, the largest relative difference from the reference over all probes.
         repeats: Whether two runs in float32 gave identical numbers.
+        replays: Whether replayed gradients have the bits of ordinary passes, or None if none are replayed.
+        obstacle: Why a GPU does not replay them, or None.
         steps_per_s: Gradient steps per second of wall time in float32, without start-up and evaluation.
         reference_steps_per_s: The same for the reference executor on the CPU.
     """
 
     errors: dict[str, float]
     repeats: bool
+    replays: bool | None
+    obstacle: str | None
     steps_per_s: float
     reference_steps_per_s: float
 
@@ -57,7 +64,11 @@ class Diagnosis(NamedTuple):
             for dtype, error in self.errors.items()
             if not error <= TOLERANCES[dtype]
         ]
-        return faults if self.repeats else [*faults, "two identical runs gave different numbers"]
+        if not self.repeats:
+            faults.append("two identical runs gave different numbers")
+        if self.replays is False:
+            faults.append("a replayed gradient differs from an ordinary pass")
+        return faults
 
 
 def describe_machine(device: Any, requested: str) -> dict[str, str]:
@@ -87,11 +98,22 @@ def diagnose(model: str, device: str) -> Diagnosis | str:
         _, reference_rate = _train(model, "cpu", "float32", "reference")
         measured = {dtype: _train(model, device, dtype, "batched")[0] for dtype in TOLERANCES}
         again, rate = _train(model, device, "float32", "batched")  # timed, because the device is now warmed up
+        replays, obstacle = _compare_replays(model, device)
     except Exception as error:  # a broken driver may raise anything, and the other models should still be tried
         return error_line(error)
     scales = np.abs(reference).max(axis=0)
     errors = {dtype: float((np.abs(values - reference) / scales).max()) for dtype, values in measured.items()}
-    return Diagnosis(errors, np.array_equal(again, measured["float32"]), rate, reference_rate)
+    return Diagnosis(errors, np.array_equal(again, measured["float32"]), replays, obstacle, rate, reference_rate)
+
+
+def _compare_replays(model: str, device: str) -> tuple[bool | None, str | None]:
+    """Return the fields `replays` and `obstacle` of a diagnosis."""
+    settings = ProblemSettings.model_validate(MODELS[model][0])
+    problem = build(settings, WORKERS, 0, "float32", devices.device_named(device))
+    are_exact = replays_are_exact(problem, WORKERS) if problem.warm_up_waves else None
+    if obstacle := problem.method_entry().get("replay_obstacle"):
+        return None, obstacle
+    return are_exact, None
 
 
 def _train(model: str, device: str, dtype: str, executor: str) -> tuple[np.ndarray, float]:

@@ -8,7 +8,7 @@ from typing import Any
 import numpy as np
 import torch
 
-from ..problems.device import distinct_indices, is_gpu, thresholds_of
+from ..problems.device import distinct_indices, is_gpu, thresholds_of, upload
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
@@ -190,13 +190,14 @@ class ParameterBuffer:
         return result.reshape(-1, self.lanes, self.dim)
 
     def _index(self, numbers: Sequence[int] | np.ndarray) -> torch.Tensor:
-        return torch.from_numpy(np.asarray(numbers, np.int64)).to(self.slots.device)
+        return upload(np.asarray(numbers, np.int64), self.slots.device)
 
     def _lane_values(self, numbers: Sequence[Any]) -> torch.Tensor:
         """Return the value of each number in each lane, as a tensor `(numbers, lanes, 1)`."""
         if self.lanes > 1:
             numbers = [number.values if type(number) is ByLane else (number,) * self.lanes for number in numbers]
-        return torch.from_numpy(np.array(numbers, dtype=float).reshape(-1, self.lanes, 1)).to(self.slots)
+        values = torch.from_numpy(np.array(numbers, dtype=float).reshape(-1, self.lanes, 1))
+        return upload(values.to(self.slots.dtype), self.slots.device)
 
     def _scalar_or_lane_values(self, numbers: Sequence[Any]) -> float | torch.Tensor:
         """Return a scalar if all numbers are equal in all lanes, which is faster, and otherwise `_lane_values`."""
@@ -250,7 +251,7 @@ def batched_executor(
     """Return the implementation that suits the size of the model, and whether the algorithm `reads` values."""
     if getattr(problem, "large_rows", False):
         executor = LargeRows(problem, measure, stopwatch)
-        return JustInTime(executor) if reads else executor
+        return JustInTime(executor, problem.device) if reads else executor
     if reads:
         return OnDemand(problem, measure)
     return Batched(problem, measure, stopwatch)

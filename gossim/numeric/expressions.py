@@ -12,6 +12,7 @@ import torch
 from ..base.errors import RunError, located_error
 from ..base.process.global_rng import seeded
 from ..base.process.memory import is_out_of_memory
+from ..problems.device import numbers_like, numbers_on
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..program.expressions import Code, Expression, GradientFunction, LossFunction, MapFunction, Request
@@ -63,7 +64,7 @@ def _evaluate(expressions: Sequence[Expression], rows: Sequence[torch.Tensor], l
         elif code == Code.SCALAR:
             stack.append(next(inputs)[:, :1])
         elif code == Code.NUMBER:
-            stack.append(torch.tensor(next(numbers), dtype=torch.float64).to(like).unsqueeze(1))
+            stack.append(numbers_like(like, next(numbers)).unsqueeze(1))
         elif code in UNARY:
             stack.append(UNARY[code](stack.pop()))
         else:
@@ -91,7 +92,8 @@ def expression(functions: Sequence[Expression], *rows: torch.Tensor) -> torch.Te
 
     out = torch.empty_like(rows[0])
     for positions in by_code.values():
-        out[positions] = expression([functions[position] for position in positions], *[row[positions] for row in rows])
+        index = numbers_on(out.device, positions)
+        out[index] = expression([functions[position] for position in positions], *[row[index] for row in rows])
     return out
 
 
@@ -159,7 +161,7 @@ def selected_gradients(problem: Problem, functions: Sequence[GradientFunction], 
 def selected_losses(problem: Problem, functions: Sequence[LossFunction], x: torch.Tensor) -> torch.Tensor:
     with torch.inference_mode(False):
         losses = [problem.selected_loss(row.clone(), *function) for function, row in zip(functions, x, strict=True)]
-    return _as_rows(torch.tensor(losses, dtype=torch.float64).to(x).unsqueeze(1), x)
+    return _as_rows(numbers_like(x, losses).unsqueeze(1), x)
 
 
 def read(problem: Problem, executor: Executor, requests: Sequence[Request]) -> list[Any]:

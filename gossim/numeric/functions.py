@@ -30,7 +30,7 @@ from ..optimizers.base import ClipNorm
 from ..optimizers.from_torch import TorchStep
 from ..optimizers.muon import MuonStep
 from ..problems.counter_random import mix, uniforms
-from ..problems.device import distinct_indices
+from ..problems.device import distinct_indices, numbers_like, numbers_on
 from ..problems.problem import Problem
 from ..problems.starts import InitialWeightsFunction, PointFunction
 from ..program.expressions import Expression, GradientFunction, LossFunction, MapFunction
@@ -160,7 +160,7 @@ def top_k(functions: Sequence[TopKFunction], v: torch.Tensor) -> torch.Tensor:
 
 
 def random_k(functions: Sequence[RandomKFunction], v: torch.Tensor) -> torch.Tensor:
-    keys = mix(torch.tensor([[f.seed, f.number] for f in functions], device=v.device)).sum(dim=1)
+    keys = mix(numbers_on(v.device, [[f.seed, f.number] for f in functions])).sum(dim=1)
     drawn = uniforms(mix(keys), v.shape[1])
     return torch.stack(
         [_keep_largest(row, u, f.fraction, f.function) for f, row, u in zip(functions, v, drawn, strict=True)]
@@ -187,7 +187,7 @@ def sign(functions: Sequence[SignFunction], v: torch.Tensor) -> torch.Tensor:
 
 
 def quantize(functions: Sequence[QuantizeFunction], v: torch.Tensor) -> torch.Tensor:
-    keys = mix(torch.tensor([[f.seed, f.number] for f in functions], device=v.device)).sum(dim=1)
+    keys = mix(numbers_on(v.device, [[f.seed, f.number] for f in functions])).sum(dim=1)
     drawn = uniforms(mix(keys), v.shape[1])
     return torch.stack([_quantized(f, row, u) for f, row, u in zip(functions, v, drawn, strict=True)])
 
@@ -223,7 +223,7 @@ def columns(functions: Sequence[tuple[float, ...]], like: torch.Tensor) -> torch
 
     Unpacking the result gives one column per field, which broadcasts against rows of shape `(count, dim)`.
     """
-    return torch.tensor(functions, dtype=like.dtype, device=like.device).T.unsqueeze(2)
+    return numbers_like(like, functions).T.unsqueeze(2)
 
 
 FUNCTIONS: dict[type, Callable[..., torch.Tensor]] = {

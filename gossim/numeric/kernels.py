@@ -18,6 +18,7 @@ from ..base.rng import Purpose, key
 from ..optimizers.base import ClipNorm
 from ..optimizers.muon import MuonStep
 from ..problems.counter_random import GAMMA, mix, normals
+from ..problems.device import is_gpu, numbers_like, numbers_on, thresholds_of, upload
 from ..problems.settings import ProblemSettings
 from ..problems.starts import InitialWeightsFunction, PointFunction
 from ..timing.network.noise import NoiseFunction
@@ -34,6 +35,10 @@ NORM_BLOCK = 2**17
 
 def norms(v: torch.Tensor) -> torch.Tensor:
     """Return the norm of each row of `v`, `(count, dim)`, as a column `(count, 1)`."""
+    if is_gpu(v.device) and v.shape[1] * v.itemsize < thresholds_of(v.device).large_row_bytes:
+        # A GPU orders a sum by the number of rows and by their alignment. In float64, that hardly ever changes a digit.
+        return torch.linalg.vector_norm(v.double(), dim=1, keepdim=True).to(v.dtype)
+
     if v.shape[1] > NORM_BLOCK:
         whole = v.shape[1] - v.shape[1] % NORM_BLOCK
         blocks = torch.linalg.vector_norm(v[:, :whole].unflatten(1, (-1, NORM_BLOCK)), dim=2)
@@ -42,13 +47,13 @@ def norms(v: torch.Tensor) -> torch.Tensor:
 
 
 def clip_norm(functions: Sequence[ClipNorm], g: torch.Tensor) -> torch.Tensor:
-    return g * clip_factor(norms(g), g.new_tensor(functions))
+    return g * clip_factor(norms(g), numbers_like(g, functions))
 
 
 def muon_step(functions: Sequence[MuonStep], x: torch.Tensor, g: torch.Tensor, m: torch.Tensor) -> torch.Tensor:
     """Update one matrix at a time, so that the rounding in bfloat16 does not depend on the batch."""
     updates = [orthogonal_update(f, g_row, m_row) for f, g_row, m_row in zip(functions, g, m, strict=True)]
-    keep, rate = x.new_tensor([f[:2] for f in functions]).T.unsqueeze(2)
+    keep, rate = numbers_like(x, [f[:2] for f in functions]).T.unsqueeze(2)
     return (keep * x).sub_(rate * torch.stack(updates))
 
 
@@ -69,8 +74,8 @@ SORTED_AT_ONCE = 2**20
 
 
 def noise(functions: Sequence[NoiseFunction], v: torch.Tensor) -> torch.Tensor:
-    streams, numbers = torch.tensor([(f.key, f.number) for f in functions], device=v.device).T
-    scales = v.new_tensor([[f.scale] for f in functions])
+    streams, numbers = numbers_on(v.device, [(f.key, f.number) for f in functions]).T
+    scales = numbers_like(v, [[f.scale] for f in functions])
     return v + scales * normals(mix(streams + (numbers + 1) * GAMMA), v.shape[1], v.dtype)
 
 
@@ -78,7 +83,7 @@ def trimmed_mean(functions: Sequence[TrimmedMeanFunction], *vectors: torch.Tenso
     """Return the coordinate-wise trimmed mean. NaN sorts last, so it is discarded like the largest number."""
     out = torch.zeros_like(vectors[0])
     count = len(vectors)
-    trims = torch.tensor([[f.trim] for f in functions], device=out.device)
+    trims = numbers_on(out.device, [[f.trim] for f in functions])
     min_trim = min(f.trim for f in functions)
     width = max(1, SORTED_AT_ONCE // (count * len(out)))
 
@@ -92,8 +97,8 @@ def trimmed_mean(functions: Sequence[TrimmedMeanFunction], *vectors: torch.Tenso
 def clipped_mean(
     functions: Sequence[ClippedMeanFunction], centre: torch.Tensor, *vectors: torch.Tensor
 ) -> torch.Tensor:
-    radius = centre.new_tensor([[f.radius] for f in functions])
-    weights = centre.new_tensor([f.weights for f in functions]).T.unsqueeze(2)
+    radius = numbers_like(centre, [[f.radius] for f in functions])
+    weights = numbers_like(centre, [f.weights for f in functions]).T.unsqueeze(2)
 
     moved = torch.zeros_like(centre)
     for weight, vector in zip(weights, vectors, strict=True):
@@ -107,7 +112,8 @@ def clipped_mean(
 
 
 def point(functions: Sequence[PointFunction], like: torch.Tensor) -> torch.Tensor:
-    return torch.from_numpy(np.stack([f.vector(like.shape[1]) for f in functions])).to(like)
+    points = torch.from_numpy(np.stack([f.vector(like.shape[1]) for f in functions]))
+    return upload(points.to(like.dtype), like.device)
 
 
 def initial_weights(functions: Sequence[InitialWeightsFunction], like: torch.Tensor) -> torch.Tensor:
@@ -121,5 +127,5 @@ def initial_weights(functions: Sequence[InitialWeightsFunction], like: torch.Ten
             weights = torch.cat([p.detach().flatten() for p in network.parameters() if p.requires_grad])
         if len(weights) != len(row):
             raise RunError("problem.start = independent: the model's number of parameters must not be random")
-        row.copy_(weights)
+        row.copy_(upload(weights, row.device))
     return rows

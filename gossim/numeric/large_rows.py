@@ -23,7 +23,7 @@ from typing import Any, NamedTuple
 import torch
 
 from ..optimizers.from_torch import TorchStep
-from ..problems.device import is_gpu, thresholds_of
+from ..problems.device import concurrent_passes, is_gpu, thresholds_of
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..profiling import NullStopwatch, Stopwatch
@@ -246,9 +246,10 @@ class LargeRows(Executor):
 
         ready = [(type(value.op) is Grad, position) for position, value in enumerate(pending) if not value.missing]
         heapify(ready)
+        at_once = min(concurrent_passes(self._template.device), self._max_concurrent_gradients)
         while ready:
             only_gradients = ready[0][0]
-            count = min(len(ready), torch.get_num_threads(), self._max_concurrent_gradients) if only_gradients else 1
+            count = min(len(ready), at_once) if only_gradients else 1
             batch = [pending[heappop(ready)[1]] for _ in range(count)]
             yield self._plan_call(batch)
 

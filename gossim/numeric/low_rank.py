@@ -11,6 +11,7 @@ import torch
 
 from ..algorithms._low_rank import PowerStepFunction, ProjectionFunction
 from ..problems.counter_random import GAMMA, mix, normals
+from ..problems.device import upload
 
 NEGLIGIBLE_EPS = 32
 """A direction of MQ is rounding noise if it is shorter than this many machine epsilons times the longest."""
@@ -48,7 +49,7 @@ def _fill_zero_columns(right: torch.Tensor, seed: int, begin: int) -> torch.Tens
     is_zero = (right == 0).all(dim=0)
     if not right.is_cuda and not is_zero.any():  # the CPU would have to wait for a GPU's answer
         return right
-    keys = mix(torch.tensor([seed], device=right.device) + torch.tensor([begin + 1], device=right.device) * GAMMA)
+    keys = upload(mix(torch.tensor([seed]) + torch.tensor([begin + 1]) * GAMMA), right.device)
     return torch.where(is_zero, normals(keys, right.numel(), right.dtype).view_as(right), right)
 
 

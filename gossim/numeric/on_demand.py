@@ -13,6 +13,7 @@ from typing import cast
 
 import torch
 
+from ..problems.device import concurrent_passes, numbers_like
 from ..problems.problem import Problem
 from ..problems.threads import one_thread
 from ..program import INITIAL_ROW, MANY_TERMS, Apply, Combine, Grad, Op, Probe, expanded
@@ -159,7 +160,7 @@ class OnDemand(Executor):
         if not terms:
             return torch.zeros_like(self.initial)
         if len(terms) > MANY_TERMS or max(map(abs, coefficients)) > self._dtype_max:
-            return torch.tensor(coefficients, dtype=torch.float64).to(self.initial) @ torch.stack(terms)
+            return numbers_like(self.initial, coefficients) @ torch.stack(terms)
         total = terms[0] if coefficients[0] == 1 else terms[0] * coefficients[0]
         for coefficient, term in zip(coefficients[1:], terms[1:], strict=True):
             total = torch.add(total, term, alpha=coefficient)
@@ -171,8 +172,9 @@ class JustInTime(Executor):
 
     has_large_rows = True
 
-    def __init__(self, executor: Executor):
+    def __init__(self, executor: Executor, device: torch.device):
         self.executor = executor
+        self.device = device
         self._postponed: dict[int, Grad] = {}  # by the row of the result, in program order
         self._readers: dict[int, int] = {}  # for each row at which a gradient is postponed, the row of its result
 
@@ -196,7 +198,7 @@ class JustInTime(Executor):
     def _take(self, rows: Sequence[int]) -> list[Grad]:
         """Remove and return the gradients that write these rows, with further ones for the threads that would idle."""
         taken = [self._postponed.pop(row) for row in rows if row in self._postponed]
-        while self._postponed and len(taken) % torch.get_num_threads():
+        while self._postponed and len(taken) % concurrent_passes(self.device):
             taken.append(self._postponed.pop(next(iter(self._postponed))))
         for gradient in taken:
             del self._readers[gradient.at]

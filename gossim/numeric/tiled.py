@@ -14,6 +14,7 @@ import torch
 from ..optimizers.adam import AdamStep, SquaredAverage
 from ..optimizers.base import ClipNorm
 from ..optimizers.muon import MuonStep
+from ..problems.device import is_gpu, numbers_like
 from ..program import MANY_TERMS
 from ..program.piecewise import UNCHANGED, Piecewise, WeightedSum
 from .kernels import clip_factor, norms, orthogonal_update
@@ -29,7 +30,7 @@ def combine(
     if not terms:
         out.zero_()
     elif len(terms) > MANY_TERMS:
-        out.copy_(out.new_tensor(coefficients) @ torch.stack(list(terms)))
+        out.copy_(numbers_like(out, coefficients) @ torch.stack(list(terms)))
     elif len(terms) == 1:
         torch.mul(terms[0], coefficients[0], out=out)
     else:
@@ -75,7 +76,7 @@ def _weighted_sum(f: WeightedSum, out: torch.Tensor, scratch: torch.Tensor, term
 def _clip_norm(f: ClipNorm, out: torch.Tensor, scratch: torch.Tensor, operands: Sequence[torch.Tensor]) -> None:
     (g,) = operands
     factor = clip_factor(norms(g.unsqueeze(0))[0], f.max_norm)
-    if out is not g or factor != 1:
+    if out is not g or is_gpu(g.device) or factor != 1:  # the comparison would wait for a GPU
         torch.mul(g, factor, out=out)
 
 

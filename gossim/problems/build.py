@@ -51,6 +51,7 @@ def build(
     device: torch.device,
     like: Problem | None = None,
     choice: Choice | None = None,
+    may_replay: bool = True,
 ) -> Problem:
     """Build a problem.
 
@@ -60,8 +61,10 @@ def build(
         seed: Determines the initial parameters, the partition and the minibatches.
         dtype: A key of `DTYPES`.
         device: The device on which to compute.
-        like: A problem with the same settings, whose samples are reused.
+        like: A problem with the same settings, whose samples and gradient method are reused. A custom model must have
+            the same seed in both.
         choice: How gradients are computed, if an earlier build has determined it. This skips the trial gradients.
+        may_replay: Whether a GPU may replay gradients as CUDA graphs, which changes only their speed.
 
     Raises:
         InputError: If the model and the data are incompatible.
@@ -103,7 +106,7 @@ def build(
     try:
         with repeatable(device, "float32"):  # its trial gradients are compared with tolerances that TF32 would exceed
             problem = SupervisedProblem(
-                spec, samples, *objective, assigned, sampling, seed, choice, autocast, settings.start_from
+                spec, samples, *objective, assigned, sampling, seed, choice, autocast, settings.start_from, may_replay
             )
     except ShapeMismatchError as error:
         data = settings.labelled_data()
@@ -113,6 +116,9 @@ def build(
             f"{error}; {renumbering(data)}, and the model is built for {data.classes} classes. To keep the classes of "
             "the file, use a custom model with a fixed number of outputs"
         ) from None
+
+    if isinstance(like, SupervisedProblem):  # or each seed of a group would have its own copies of the model
+        problem.method = like.method
 
     require_start_size(settings, workers, problem.dim)
     if settings.metrics and (samples.batches or not (problem.objective.convention.is_standard and problem.loss.known)):

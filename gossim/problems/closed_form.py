@@ -12,6 +12,7 @@ import torch
 from ..base.rng import Purpose
 from ..program.expressions import Selection
 from .counter_random import StepKeys, normals
+from .device import numbers_like, upload
 from .models.noise import Noise
 from .models.quadratic import Quadratic
 from .points import Points, array_of
@@ -45,10 +46,10 @@ class NoiseProblem(FormulaProblem):
         self.dim = spec.dim
         self.dtype = dtype
         self.device = device
-        self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers, device)
+        self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers)
 
     def gradients(self, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
-        keys = self.keys(*(torch.tensor(numbers, device=self.device) for numbers in (workers, steps)))
+        keys = upload(self.keys(workers, steps), self.device)
         return normals(keys, self.dim, self.dtype)
 
     def losses(self, x: torch.Tensor) -> Losses:
@@ -67,7 +68,7 @@ class AverageProblem(FormulaProblem):
         self.values = torch.from_numpy(values).to(device, dtype)
         self.start = self.values[0]
         self.true_mean = self.values.double().mean(dim=0)
-        self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, 1, device)
+        self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, 1)
 
     def among(self, workers: Sequence[int]) -> Self:
         problem = copy(self)
@@ -126,7 +127,7 @@ class QuadraticProblem(FormulaProblem):
 
         self.deviation = [spec.gradient_noise / size**0.5 for size in batch_sizes]
         self.equal_batch_sizes = len(set(batch_sizes)) == 1
-        self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers, device)
+        self.keys = StepKeys(seed, Purpose.GRADIENT_NOISE, workers)
 
         self.by_worker = [
             key for key, rows in (("own_curvatures", curvatures), ("own_optima", optima)) if len(rows) > 1
@@ -150,7 +151,7 @@ class QuadraticProblem(FormulaProblem):
     def _exact_gradients(self, x: torch.Tensor, workers: Numbers) -> torch.Tensor:
         curvatures = self.own_curvatures
         optima = self.own_optima
-        index = torch.as_tensor(np.asarray(workers), device=self.device)
+        index = upload(np.asarray(workers), self.device)
         offsets = x - (optima.index_select(0, index) if optima.shape[0] > 1 else optima)
         if curvatures.dim() == 2:
             return (curvatures.index_select(0, index) if curvatures.shape[0] > 1 else curvatures) * offsets
@@ -169,10 +170,10 @@ class QuadraticProblem(FormulaProblem):
         gradient = self._exact_gradients(x, workers)
         if not self.deviation[0]:
             return gradient
-        keys = self.keys(*(torch.tensor(numbers, device=self.device) for numbers in (workers, steps)))
+        keys = upload(self.keys(workers, steps), self.device)
         if self.equal_batch_sizes:
             return gradient + self.deviation[0] * normals(keys, self.dim, self.dtype)
-        scales = torch.tensor([self.deviation[worker] for worker in workers], dtype=self.dtype, device=self.device)
+        scales = numbers_like(x, [self.deviation[worker] for worker in workers])
         return gradient + scales.unsqueeze(1) * normals(keys, self.dim, self.dtype)
 
     def losses(self, x: torch.Tensor) -> Losses:

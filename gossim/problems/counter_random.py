@@ -11,6 +11,7 @@ import math
 from collections.abc import Sequence
 from copy import copy
 
+import numpy as np
 import torch
 
 from ..base.rng import Purpose, key
@@ -71,10 +72,13 @@ def _normals(keys: torch.Tensor, count: int, first: int) -> torch.Tensor:
 
 
 class StepKeys:
-    """Derives a key for every (worker, step) from the random stream (seed, purpose, worker)."""
+    """Derives a key for every (worker, step) from the random stream (seed, purpose, worker).
 
-    def __init__(self, seed: int, purpose: Purpose, workers: int, device: torch.device):
-        self.bases = torch.tensor([key(seed, purpose, worker) for worker in range(workers)], device=device)
+    The keys are computed on the CPU, because a GPU would launch a kernel for each of their many small operations.
+    """
+
+    def __init__(self, seed: int, purpose: Purpose, workers: int):
+        self.bases = torch.tensor([key(seed, purpose, worker) for worker in range(workers)])
 
     def concatenate(self, runs: Sequence[StepKeys]) -> StepKeys:
         """Combine the keys of several runs, with their workers numbered consecutively."""
@@ -82,6 +86,6 @@ class StepKeys:
         joined.bases = torch.cat([run.bases for run in runs])
         return joined
 
-    def __call__(self, workers: torch.Tensor, steps: torch.Tensor) -> torch.Tensor:
-        """Return keys of shape `(batch,)` for workers and steps of that shape."""
-        return mix(self.bases[workers] + (steps + 1) * GAMMA)
+    def __call__(self, workers: Sequence[int] | np.ndarray, steps: Sequence[int] | np.ndarray) -> torch.Tensor:
+        """Return keys of shape `(batch,)` for that many workers and steps."""
+        return mix(self.bases[torch.tensor(workers)] + (torch.tensor(steps) + 1) * GAMMA)

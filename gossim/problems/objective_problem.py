@@ -39,7 +39,7 @@ class ObjectiveProblem(FormulaProblem):
         self.dim = spec.dim
         self.dtype = dtype
         self.device = device
-        self.keys = StepKeys(seed, Purpose.OBJECTIVE, workers, torch.device("cpu"))
+        self.keys = StepKeys(seed, Purpose.OBJECTIVE, workers)
         self.identities = [(worker, workers, seed) for worker in range(workers)]
         self.measured: Sequence[int] = range(workers)
 
@@ -114,7 +114,7 @@ class ObjectiveProblem(FormulaProblem):
         """Return the loss at each row of `x`, with its gradient if `differentiate` is true."""
         collect_young_cycles()
         results = []
-        for row, worker, key in zip(x, workers, self.keys(torch.tensor(workers), torch.tensor(steps)), strict=True):
+        for row, worker, key in zip(x, workers, self.keys(workers, steps), strict=True):
             offered = dict(zip(("worker", "workers", "seed"), self.identities[worker], strict=True), training=training)
             arguments = {name: value for name, value in offered.items() if name in self.wanted}
             at = row.detach().clone().requires_grad_(differentiate)

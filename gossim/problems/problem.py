@@ -52,6 +52,8 @@ class Problem(ABC):
     """Whether the model is so large that rows are stored separately; see `numeric.large_rows`."""
     activation_bytes: int = 0
     """The memory that one gradient keeps for its backward pass."""
+    warm_up_waves: int = 0
+    """The number of waves of gradients after which they are computed at full speed."""
     deterministic: bool = True
     """Whether the device has a deterministic implementation of every operation of the model."""
     l2: float = 0.0
@@ -68,6 +70,10 @@ class Problem(ABC):
     def layers(self) -> dict[str, int]:
         """The named parts of a parameter vector, in order, with the number of parameters in each."""
         return {"x": self.dim}
+
+    def method_entry(self) -> dict[str, str]:
+        """Return what the manifest records about how the gradients have been computed."""
+        return {}
 
     def fixed_batches(self) -> list[range]:
         """Return groups of workers to compute together if a gradient's rounding depends on its batch, or else none."""

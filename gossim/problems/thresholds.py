@@ -18,6 +18,8 @@ class Thresholds(NamedTuple):
         probe_tile_elements: The number of parameters that a probe converts to float64 at a time.
         in_turn_bytes: The size from which gathering and scattering a row costs more than a call for each row.
         collected_bytes: The total size of the gradients that a copy of a model holds until its backward pass ends.
+        keyed_decisions: The number of dropout decisions per minibatch above which PyTorch's generator draws them. Up
+            to it, they are hashed from a key, which is slower, but gives the same masks on every device.
         evaluation_bytes: The activations of one evaluation chunk, estimated from what a gradient would save.
         convolution_bytes: The same for a convolutional model, whose activations should stay in a CPU's cache.
         convolution_samples: The number of samples that such a model evaluates at a time even if they exceed that.
@@ -33,6 +35,7 @@ class Thresholds(NamedTuple):
     probe_tile_elements: int
     in_turn_bytes: float
     collected_bytes: float
+    keyed_decisions: float
     evaluation_bytes: int
     convolution_bytes: int
     convolution_samples: int
@@ -50,6 +53,7 @@ THRESHOLDS = {
         probe_tile_elements=2**18,
         in_turn_bytes=2**15,
         collected_bytes=2**20,
+        keyed_decisions=math.inf,
         evaluation_bytes=2**27,
         convolution_bytes=2**23,
         convolution_samples=50,
@@ -64,10 +68,11 @@ THRESHOLDS = {
         tile_elements=2**24,
         probe_tile_elements=2**24,
         in_turn_bytes=math.inf,
-        collected_bytes=2**20,
-        evaluation_bytes=2**27,
-        convolution_bytes=2**23,
-        convolution_samples=50,
+        collected_bytes=math.inf,
+        keyed_decisions=2**18,
+        evaluation_bytes=2**30,
+        convolution_bytes=2**30,
+        convolution_samples=1,
         buffer_workers=8192,
         buffer_bytes=2**27,
         grouped_step_s=math.inf,
@@ -76,3 +81,29 @@ THRESHOLDS = {
     ),
 }
 """The thresholds by device type."""
+
+WAVE_SHARE = 1 / 16
+"""The largest share of a GPU's memory that the parameters and activations of one batched call take."""
+
+REPLICAS_SHARE = 1 / 8
+"""The largest share of a GPU's memory that the replicas of a captured model take."""
+
+MAX_REPLICAS = 8
+"""The maximum number of gradients that a GPU replays concurrently, each on its own stream. More are no faster."""
+
+GRAPH_BYTES = 150_000_000
+"""The memory of a captured graph besides the model's tensors. Most of it is the workspace of cuBLAS."""
+
+REPLICA_ROWS = 4
+"""A replica holds its input and its result, and the parameters and gradients of its module."""
+
+
+def replica_bytes(row_bytes: int, activation_bytes: int) -> int:
+    """Return the memory of one captured replica of a model, given the activations of one gradient."""
+    return GRAPH_BYTES + REPLICA_ROWS * row_bytes + activation_bytes
+
+
+def replica_count(row_bytes: int, activation_bytes: int, allowed_bytes: float) -> int:
+    """Return the number of replicas that a GPU captures at most, if they may take this much memory. It may be 0."""
+    most = 1 if row_bytes >= THRESHOLDS["cuda"].large_row_bytes else MAX_REPLICAS  # large rows are never stacked
+    return int(min(most, allowed_bytes / replica_bytes(row_bytes, activation_bytes)))

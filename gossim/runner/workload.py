@@ -167,17 +167,21 @@ def task_s(arm: Arm, device: str | None = None) -> float:
 
 
 def _timed_speed(arm: Arm, device: str | None) -> _Speed:
-    from ..problems.threads import one_thread  # imports torch
+    from ..problems.device import repeatable  # imports torch
+    from ..problems.threads import one_thread
 
     problem = TrainingFactory({"timed": arm}, "batched", auto=device).problem(arm, 0)
     workers = range(1 if problem.large_rows else min(arm.workers, TIMED_WORKERS))
     x = problem.initial()
     rows = x.repeat(len(workers), 1)
 
-    with GLOBAL_RNG_LOCK, one_thread():
-        # Taking a number waits for a GPU.
-        wave_s = _time_best_call(lambda step: problem.gradients(rows, workers, [step] * len(workers))[0, 0].item())
-        gradient_s = wave_s / len(workers)
+    def wave(step: int) -> float:
+        return problem.gradients(rows, workers, [step] * len(workers))[0, 0].item()  # the number waits for a GPU
+
+    with GLOBAL_RNG_LOCK, one_thread(), repeatable(problem.device, arm.precision):
+        for step in range(problem.warm_up_waves):
+            wave(step)
+        gradient_s = _time_best_call(wave) / len(workers)
 
         # The fixed part, which recomputes the statistics of BatchNorm, must not hide that of the samples.
         fixed_s = _time_best_call(lambda _: problem.with_train_samples(2).losses_on(x, "train"))

@@ -28,6 +28,7 @@ LIMITS = {
     "looks_at_a_run": ["tables.run_directory.LOOKS"],
     "checkpoint_share": ["runner.checkpoint.SHARE"],
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],
+    "graph_bytes": ["problems.thresholds.GRAPH_BYTES"],
     "window_bytes": ["scenario.derived.WINDOW_BYTES"],
     "objects_searched_in_a_dataset": ["problems.data._generators.MAX_VISITED"],
     "steps_to_choose_controls": ["scenario.controls.synchronous.SAMPLE_STEPS"],

@@ -33,7 +33,7 @@ class TorchLoop:
         self._move_to(case.x)
         batch = self.problem.minibatch(case.worker, case.step)
         with keyed_draws(self.draws, batch.key):
-            self.problem.objective.mean(self.network, batch.inputs, batch.labels).backward()
+            self.problem.objective.backward(self.network, batch.inputs, batch.labels)
         grads = [torch.zeros_like(p) if p.grad is None else p.grad.to_dense() for p in self.learned]
         return torch.cat([grad.flatten() for grad in grads])
 

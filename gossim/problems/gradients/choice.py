@@ -1,7 +1,8 @@
 """Choose the gradient method of a problem.
 
 Each method rounds sums differently, and results must be reproducible, so the choice never depends on a measured time.
-On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory.
+On a CPU it depends only on the scenario and the model. On a GPU it also depends on the device's memory, except that
+`Captured` and `OnCopies` give the same bits.
 """
 
 from __future__ import annotations
@@ -12,10 +13,12 @@ import torch
 
 from ..counter_random import normals
 from ..device import is_gpu
+from .captured import Captured
 from .formulas import Formulas, formulas_of
 from .layers import has_convolutions
 from .method import GradientMethod, rows_per_wave
 from .objective import Convention
+from .obstacles import obstacle_to_capture
 from .on_copies import OnCopies
 from .rounding import Case, batching_mismatch, confirmed
 from .trial import ModelTraits, run_trials
@@ -41,19 +44,41 @@ class Choice(NamedTuple):
 
 
 def choose_method(problem: SupervisedProblem) -> Choice:
-    """Return the first of `Formulas`, `Vmapped` and `OnCopies` that applies. The problem's module stays unchanged."""
+    """Return the first of `Formulas`, `Captured`, `Vmapped` and `OnCopies` that applies.
+
+    On a GPU, the reason for one of the last two is the obstacle to a capture.
+    """
     convention = problem.objective.convention
     if not _reason_against_batching(problem) and formulas_of(problem):
         return Choice(Formulas, "it is a linear model, or has only linear layers and ReLU", convention)
 
     traits = run_trials(problem, problem.largest_batch)
-    if reason := reason_against_vmap(problem, traits):
-        return Choice(OnCopies, reason, convention, traits)
+    problem.adopt_traits(traits)
 
-    batched = Choice(Vmapped, "vmap gives its gradients", convention, traits)
+    obstacle = None
+    if is_gpu(problem.device):
+        if not problem.affordable_replicas(traits):  # not `vmap`, or the free memory would decide the rounding
+            return Choice(OnCopies, "a replica of it would take too much of the GPU's memory", convention, traits)
+        obstacle = _obstacle(problem)
+        if obstacle is None:
+            return Choice(Captured, "it does nothing on the CPU that a replay would skip", convention, traits)
+
+    if reason := reason_against_vmap(problem, traits):
+        return Choice(OnCopies, obstacle or reason, convention, traits)
+
+    batched = Choice(Vmapped, obstacle or "vmap gives its gradients", convention, traits)
     if _vmap_agrees(problem.candidate(batched)):
         return batched
-    return Choice(OnCopies, "vmap does not give its gradients", convention, traits)
+    return Choice(OnCopies, obstacle or "vmap does not give its gradients", convention, traits)
+
+
+def _obstacle(problem: SupervisedProblem) -> str | None:
+    if problem.samples.batches:
+        return "a collate_fn makes its batches"
+    try:
+        return obstacle_to_capture(problem, OnCopies(problem).copies.new_copy())
+    except Exception:  # errors of the model itself are reported when its gradients are checked
+        return "its gradient fails"
 
 
 def reason_against_vmap(problem: SupervisedProblem, traits: ModelTraits) -> str | None:
@@ -67,7 +92,7 @@ def reason_against_vmap(problem: SupervisedProblem, traits: ModelTraits) -> str 
     if traits.hooked:
         return "it uses gradient hooks"
 
-    activation_bytes = traits.activation_bytes(problem.largest_batch)
+    activation_bytes = traits.vmap_activation_bytes(problem.largest_batch)
     if is_gpu(problem.device):
         fits = rows_per_wave(problem, activation_bytes) > 1
     elif has_convolutions(problem.network):

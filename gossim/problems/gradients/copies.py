@@ -17,7 +17,7 @@ import torch
 from torch import nn
 
 from ...base.errors import InputError, RunError, error_line
-from ..device import is_gpu, thresholds_of
+from ..device import concurrent_passes, is_gpu, thresholds_of
 from ..problem import Tensors
 from ..sampling.samples import Inputs, map_inputs
 from ..threads import one_thread
@@ -40,6 +40,7 @@ class _GradientSink:
 
     def __init__(self, leaves: Tensors):
         self.out: Tensors = ()
+        self.on_gpu = is_gpu(leaves[0].device)
         self.unreached: set[int] = set()
         self.collected: list[tuple[int, torch.Tensor]] = []
         total_bytes = 0
@@ -65,11 +66,27 @@ class _GradientSink:
 
     def end(self) -> None:
         """Complete `out`. The gradients at the positions in `unreached` are zero."""
+        if self.on_gpu:
+            self._take_together()
         for position, leaf in self.collected:
             self.take(position, leaf)
         for position in self.unreached:
             self.out[position].zero_()
         self.out = ()
+
+    def _take_together(self) -> None:
+        """Move all ordinary gradients with one kernel."""
+        targets = []
+        grads = []
+        for position, leaf in self.collected:
+            grad = leaf.grad
+            if grad is not None and not (grad.is_sparse or grad.requires_grad):
+                targets.append(self.out[position])
+                grads.append(grad)
+                self.unreached.discard(position)
+                leaf.grad = None
+        if grads:
+            torch._foreach_copy_(targets, grads)
 
 
 class Reached:
@@ -126,11 +143,20 @@ class Copy:
 
     def gradient(self, x: Tensors, batch: Batch, out: Tensors) -> None:
         """Write ∇L at `x` on `batch` into `out`."""
+        with keyed_draws(self.draws, batch.key):
+            self.backward(x, batch, out)
+
+    def backward(self, x: Tensors, batch: Batch, out: Tensors) -> None:
+        """Do the same, with the random draws that the caller has set up."""
+        inputs, labels, _ = batch
+        if self._sink.on_gpu:  # the alignment of a tensor affects the choice of kernels, and so the rounding
+            inputs = map_inputs(torch.clone, inputs)
+            labels = labels.clone()
+
         self._move_to(x)
         self._sink.begin(out)
-        with torch.enable_grad(), keyed_draws(self.draws, batch.key):
-            # `torch.autograd.grad` would omit what an activation checkpoint with use_reentrant=True computes.
-            self.objective.mean(self.network, self._laid_out(batch.inputs), batch.labels).backward()
+        with torch.enable_grad():
+            self.objective.backward(self.network, self._laid_out(inputs), labels)
         self._sink.end()
         self.reached.add({self.names[position] for position in self._sink.unreached})
 
@@ -173,9 +199,9 @@ class Copies:
         self.draws = draws
         self.norms = norms
         self.objective = objective
-        self.borrows = borrows
-        self.on_gpu = is_gpu(device)
-        self.layout = self._fastest_layout() if is_built_in else torch.contiguous_format
+        self.device = device
+        self.borrows = borrows and not is_gpu(device)  # the alignment of a row would affect the rounding
+        self.layout = self._fastest_layout() if is_built_in and not is_gpu(device) else torch.contiguous_format
         self.copies: list[Copy] = []
         self.reached = Reached()
         # The threads outlive a call, because oneDNN and MKL cache kernels and buffers per thread. They start on demand,
@@ -185,8 +211,8 @@ class Copies:
 
     def each(self, work: Callable[..., Result], jobs: Sequence[tuple[Any, ...]]) -> list[Result]:
         """Call `work(copy, *job)` for all `jobs` in parallel, each on one thread. Returns the results in order."""
-        limit = torch.get_num_threads()
-        threads = 1 if self.on_gpu else min(limit, len(jobs))
+        limit = concurrent_passes(self.device)
+        threads = min(limit, len(jobs))
         with one_thread():
             if threads == 1:
                 return self.in_turn(work, jobs)
@@ -217,15 +243,17 @@ class Copies:
 
     def _copy(self, number: int) -> Copy:
         while len(self.copies) <= number:
-            self.copies.append(self._new_copy(self.layout))
-            self.copies[-1].reached = self.reached
+            self.copies.append(self.new_copy())
         return self.copies[number]
 
-    def _new_copy(self, layout: torch.memory_format) -> Copy:
+    def new_copy(self) -> Copy:
+        """Return a further copy, which is not part of the pool."""
         try:
-            return Copy(self.network, self.draws, self.norms, self.objective, layout, self.borrows)
+            copy = Copy(self.network, self.draws, self.norms, self.objective, self.layout, self.borrows)
         except Exception as error:  # a custom model may hold anything
             raise InputError(f"problem.model: the model cannot be copied: {error_line(error)}") from None
+        copy.reached = self.reached
+        return copy
 
     def _fastest_layout(self) -> torch.memory_format:
         """Return the memory format in which a built-in model is fastest on a CPU.
@@ -233,6 +261,7 @@ class Copies:
         `channels_last` makes convolutions faster, but its kernel for a strided 1×1 convolution can corrupt memory. So
         the default format is kept for such a layer, and for all custom models. It is also kept for GroupNorm, which
         loses more than the convolutions gain, and under autocast, where it would round unlike a plain loop.
+        On a GPU, `channels_last` is slower in float32.
         """
         layers = list(self.network.modules())
         kinds = set(map(type, layers))

@@ -118,7 +118,7 @@ class Dense:
     def _cached_minus_one(self, like: torch.Tensor) -> torch.Tensor:
         """Return a cached scalar −1. Creating it each time would take about 2% of a step of a few workers."""
         if self._minus_one is None or self._minus_one.dtype != like.dtype or self._minus_one.device != like.device:
-            self._minus_one = like.new_tensor(-1.0)
+            self._minus_one = like.new_full((), -1.0)
         return self._minus_one
 
 

@@ -2,7 +2,7 @@
 
 The masks of `nn.Dropout` are hashed from a key, which works for many workers at once. Other random layers, such as
 dropout inside attention or between recurrent layers, use PyTorch's global generator. For these, the generator is seeded
-from the key before each gradient, and gradients are computed one at a time.
+from the key before each gradient, and gradients are computed one at a time. A GPU also takes large masks from it.
 """
 
 from __future__ import annotations
@@ -19,21 +19,30 @@ from .norms import replace_layer
 
 
 class Masks:
-    """Holds the key of the current gradient for a model's dropout layers, and counts the masks drawn from it."""
+    """Holds the key of the current gradient for a model's dropout layers, and counts what is drawn from it.
+
+    Attributes:
+        drawn: The number of masks in the current pass.
+        decisions: The total number of their elements.
+    """
 
     def __init__(self) -> None:
         self.key: torch.Tensor | None = None
         self.drawn = 0
+        self.decisions = 0
 
     def begin(self, key: torch.Tensor) -> None:
         """Start a forward pass. Each mask is determined by `key` and by its position in the pass."""
         self.key = key
         self.drawn = 0
+        self.decisions = 0
 
-    def next_key(self) -> torch.Tensor:
+    def draw(self, count: int) -> torch.Tensor:
+        """Return the uniform random numbers of the next mask, `(count,)`."""
         assert self.key is not None
         self.drawn += 1
-        return mix(self.key + self.drawn)
+        self.decisions += count
+        return uniforms(mix(self.key + self.drawn), count)
 
 
 class FromTorch:
@@ -72,7 +81,7 @@ class KeyedDropout(nn.Module):
     def forward(self, x: torch.Tensor) -> torch.Tensor:
         if not self.training:
             return x
-        kept = uniforms(self.masks.next_key(), x.numel()).reshape(x.shape) >= self.p
+        kept = self.masks.draw(x.numel()).reshape(x.shape) >= self.p
         if self.inplace:
             return x.div_(1 - self.p if self.p < 1 else 1).mul_(kept)
         return torch.where(kept, x / (1 - self.p if self.p < 1 else 1), torch.zeros_like(x))

@@ -11,6 +11,7 @@ import torch
 from torch import nn
 
 from ...program.expressions import Selection
+from ..device import numbers_on
 from ..models.logistic import Logistic
 from ..problem import Factor, Numbers, Tensors
 from ..sampling.samples import main_input
@@ -73,19 +74,20 @@ class Formulas(GradientMethod):
         out = torch.empty_like(x)
         for size, positions in by_size.items():
             chosen = [selections[position] for position in positions]
+            index = numbers_on(x.device, positions)
+            rows = x[index]
             if not 0 < size <= max(problem.batch_sizes):  # the activations may not fit into a wave
-                out[positions] = super().selected_gradients(problem, x[positions], chosen)
+                out[index] = super().selected_gradients(problem, rows, chosen)
                 continue
 
             samples = np.stack([problem.selected_samples(*selected) for selected in chosen])
-            rows = x[positions]
             if len(positions) == 1 and 1 in (size, *self.dense.widths):  # see `_needs_padding`
                 samples = samples.repeat(2, axis=0)
                 rows = rows.repeat(2, 1)
 
             inputs, labels = problem.samples.read(problem.samples.train, samples.ravel())
             inputs = main_input(inputs).unflatten(0, samples.shape)
-            out[positions] = self.dense.gradients(rows, inputs, labels.view(samples.shape))[: len(positions)]
+            out[index] = self.dense.gradients(rows, inputs, labels.view(samples.shape))[: len(positions)]
         return out
 
     def predictions(

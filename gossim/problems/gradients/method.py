@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
-from typing import ClassVar
 
 import torch
 
 from ...program.expressions import Selection
-from ..device import is_gpu, wave_bytes
+from ..device import allowed_bytes, is_gpu
 from ..problem import Factor, Numbers, Problem, Tensors, move
+from ..thresholds import WAVE_SHARE
 from .batch import Batch
 from .dropout import keyed_draws
 from .network_problem import Chunks, NetworkProblem
@@ -30,9 +30,11 @@ class GradientMethod(ABC):
 
     Attributes:
         name: Its name in the manifest.
+        obstacle: Why a GPU does not replay the gradients, or None if it does, or has no reason to.
     """
 
-    name: ClassVar[str]
+    name: str
+    obstacle: str | None = None
 
     def gradient(self, problem: SampledProblem, x: torch.Tensor, batch: Batch) -> torch.Tensor:
         """Return ∇L at `x`, `(dim,)`, from an ordinary forward and backward pass."""
@@ -95,4 +97,5 @@ def rows_per_wave(problem: Problem, activation_bytes: int) -> int:
     """Return how many gradients one batched call may compute, given the activations of one gradient."""
     if not is_gpu(problem.device):
         return max(1, CPU_WAVE_BYTES // activation_bytes)
-    return max(1, wave_bytes(problem.device) // (problem.row_bytes + activation_bytes))
+    # Activations are measured without `vmap`, which can double them, and the backward pass needs as much again.
+    return max(1, allowed_bytes(problem.device, WAVE_SHARE) // (problem.row_bytes + activation_bytes))

@@ -14,7 +14,8 @@ INIT_STD = 0.02
 class Attention(nn.Module):
     """Causal multi-head self-attention.
 
-    It uses plain matrix products, because `vmap` would decompose PyTorch's fused kernel anyway.
+    A GPU uses PyTorch's fused kernel, unless the dropout masks are not PyTorch's. A CPU uses plain matrix products,
+    because `vmap` would decompose that kernel anyway.
     """
 
     mask: torch.Tensor
@@ -23,6 +24,7 @@ class Attention(nn.Module):
         super().__init__()
         self.heads = heads
         self.scale = (width // heads) ** -0.5
+        self.probability = dropout
         self.qkv = nn.Linear(width, 3 * width)
         self.out = nn.Linear(width, width)
         self.dropout = nn.Dropout(dropout) if dropout else nn.Identity()
@@ -32,8 +34,12 @@ class Attention(nn.Module):
         """Map `(batch, length, width)` to `(batch, length, width)`."""
         length = x.shape[1]
         queries, keys, values = self.qkv(x).unflatten(-1, (3, self.heads, -1)).permute(2, 0, 3, 1, 4)
-        scores = (queries * self.scale) @ keys.transpose(-1, -2) + self.mask[:length, :length]
-        mixed = self.dropout(scores.softmax(dim=-1)) @ values
+        if x.is_cuda and isinstance(self.dropout, nn.Dropout | nn.Identity):
+            probability = self.probability if self.training else 0.0
+            mixed = nn.functional.scaled_dot_product_attention(queries, keys, values, None, probability, is_causal=True)
+        else:
+            scores = (queries * self.scale) @ keys.transpose(-1, -2) + self.mask[:length, :length]
+            mixed = self.dropout(scores.softmax(dim=-1)) @ values
         out: torch.Tensor = self.out(mixed.transpose(1, 2).flatten(2))
         return out
 

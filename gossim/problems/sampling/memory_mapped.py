@@ -11,6 +11,7 @@ import torch
 
 from ...base.errors import RunError
 from ..data._dataset import torch_type
+from ..device import upload
 from ..indices import SampleIndices, in_order
 
 Inputs = torch.Tensor | dict[str, torch.Tensor]
@@ -76,5 +77,5 @@ class Mapped:
 
     def _tensor(self, values: np.ndarray) -> torch.Tensor:
         kind = bool if values.dtype == bool else torch_type(values.dtype)
-        tensor = torch.from_numpy(np.array(values, kind)).to(self.device)
+        tensor = upload(np.array(values, kind), self.device)
         return tensor.to(self.dtype) if tensor.is_floating_point() else tensor

@@ -6,6 +6,7 @@ import numpy as np
 import torch
 
 from ..data._augment import Views
+from ..device import numbers_like, upload
 
 
 def apply_views(settings: Views, images: torch.Tensor, views: np.ndarray) -> torch.Tensor:
@@ -29,7 +30,7 @@ def apply_views(settings: Views, images: torch.Tensor, views: np.ndarray) -> tor
     columns = left - augment.padding + np.where(flipped, steps_right[::-1], steps_right)
 
     def outer(first: np.ndarray, second: np.ndarray) -> tuple[torch.Tensor, torch.Tensor]:
-        on_rows, on_columns = (torch.from_numpy(part).to(images.device) for part in (first, second))
+        on_rows, on_columns = (upload(part, images.device) for part in (first, second))
         return on_rows[..., None, :, None], on_columns[..., None, None, :]
 
     row, column = outer((rows - down + augment.shift) % height, (columns - right + augment.shift) % width)
@@ -39,7 +40,7 @@ def apply_views(settings: Views, images: torch.Tensor, views: np.ndarray) -> tor
     if not augment.padding:
         return out
     row, column = outer((rows >= 0) & (rows < height), (columns >= 0) & (columns < width))
-    return torch.where(row & column, out, out.new_tensor(settings.black)[:, None, None])
+    return torch.where(row & column, out, numbers_like(out, settings.black)[:, None, None])
 
 
 def center_view(settings: Views, images: torch.Tensor) -> torch.Tensor:

@@ -12,6 +12,7 @@ import torch
 from torch.nn.functional import cross_entropy, mse_loss
 
 from ...base.errors import InputError, error_line
+from ..device import is_gpu
 from ..imported import function_of_outputs, ignored_label, loss_option
 from ..sampling.samples import IGNORED
 from ..tolerance import InFloat64, is_close
@@ -113,6 +114,7 @@ class CustomLoss(Loss):
         self.reduction = loss_option(function, "reduction")
         self.ignored = ignored_label(function)
         self.class_weights = None if self.ignored is None else loss_option(function, "weight")
+        self._converted: dict[tuple[torch.device, torch.dtype], torch.nn.Module] = {}
 
     def __call__(self, outputs: Any, targets: torch.Tensor) -> Any:
         """Return what the function returns. It gets its own `ignore_index` in place of `IGNORED`."""
@@ -120,7 +122,7 @@ class CustomLoss(Loss):
             targets = targets.masked_fill(targets == IGNORED, self.ignored)
         function = self.function
         if isinstance(function, torch.nn.Module) and isinstance(outputs, torch.Tensor):
-            function = _with_buffers_like(function, outputs)
+            function = self._module_for(function, outputs)
         if isinstance(function, torch.nn.BCELoss) and isinstance(outputs, torch.Tensor):  # CUDA would assert instead
             return _passing_on_divergence(function, outputs, targets)
 
@@ -130,6 +132,15 @@ class CustomLoss(Loss):
             with suppress(Exception):  # the outputs were not the cause
                 return _passing_on_divergence(function, outputs, targets)
             raise
+
+    def _module_for(self, module: torch.nn.Module, outputs: torch.Tensor) -> Any:
+        """Return the loss module for these outputs. A GPU's is kept, because a replay cannot upload its buffers."""
+        if not is_gpu(outputs.device):
+            return _with_buffers_like(module, outputs)
+        key = outputs.device, outputs.dtype
+        if key not in self._converted:
+            self._converted[key] = _with_buffers_like(module, outputs)
+        return self._converted[key]
 
     def for_any_shape(self) -> CustomLoss:
         return self

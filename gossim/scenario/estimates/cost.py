@@ -27,7 +27,7 @@ from ...problems.thresholds import THRESHOLDS
 from ...timing.core.timeline import TIMELINE_INTERVALS
 from ...timing.settings.probe_grid import ProbeGrid
 from ..arm import Arm
-from ..derived import steps_limit, window_size
+from ..derived import rows_of_window_bytes, steps_limit, window_size
 from .machine import concurrent_gradients, torch_threads
 
 PYTHON_BYTES = 15e7
@@ -267,11 +267,12 @@ def _parameter_memory(arm: Arm, dim: int, steps: float, peers: float) -> Amounts
     if arm.problem and arm.problem.data and row_bytes >= THRESHOLDS["cpu"].large_row_bytes:
         rows = large_rows(arm, peers)
     else:
-        rows = arm.nodes * ROWS + min(steps, *window_size(arm.workers, max(1, row_bytes)))
+        gradients, _ = window_size(arm.workers, max(1, row_bytes))
+        rows = arm.nodes * ROWS + min(steps, gradients, rows_of_window_bytes(max(1, row_bytes)))
     return {"for parameters (workers, problem.model)": rows * row_bytes + arm.workers * WORKER_BYTES}
 
 
-def _largest_batch(arm: Arm) -> int:
+def largest_batch(arm: Arm) -> int:
     """Return the largest batch size, without listing one for each of what may be a billion workers."""
     size = arm.problem.batch_size if arm.problem else None
     return max(arm.batch_sizes) if size == "all" or isinstance(size, tuple) else size or 1
@@ -285,7 +286,7 @@ def data_memory(arm: Arm, dim: int, on_gpu: bool) -> Amounts:
     footprint = arm_footprint(arm)
     if problem and problem.data:
         data = problem.data
-        batch = _largest_batch(arm)
+        batch = largest_batch(arm)
         activations = batch * footprint.activations * itemsize
         if activations and not on_gpu:
             activations *= min(arm.workers, torch_threads(), concurrent_gradients(activations + dim * itemsize))
@@ -328,4 +329,4 @@ def _operations(arm: Arm, dim: int, steps: float, probes: float) -> float:
     evaluated = 1.25 * (problem.evaluate.train_samples or problem.data.train_samples)
     own = arm.probe.own_models * min(arm.workers, arm.probe.own_models_sample or arm.workers)
     evaluated *= 1 + own + bool(arm.probe.running_average)
-    return moved + (dim + arm_footprint(arm).frozen) * uses * (6 * steps * _largest_batch(arm) + 2 * probes * evaluated)
+    return moved + (dim + arm_footprint(arm).frozen) * uses * (6 * steps * largest_batch(arm) + 2 * probes * evaluated)

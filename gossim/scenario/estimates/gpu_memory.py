@@ -10,12 +10,12 @@ from contextlib import suppress
 
 from ...algorithms._base import averages_every_gradient
 from ...base.process.call_cache import cached_for_object
-from ...problems.thresholds import THRESHOLDS
+from ...problems.thresholds import REPLICAS_SHARE, THRESHOLDS, WAVE_SHARE, replica_bytes, replica_count
 from ...program import INITIAL_ROW, Combine, Probe
 from ...timing.world import World
 from ..arm import Arm
-from ..derived import message_bytes, steps_limit, window_size
-from .cost import ROWS, SHARED_ROWS, Amounts, data_memory, large_rows
+from ..derived import message_bytes, rows_of_window_bytes, steps_limit, window_size
+from .cost import ROWS, SHARED_ROWS, Amounts, arm_footprint, data_memory, large_rows, largest_batch
 
 MOST_ROWS = 64
 """Rows are counted only if a GPU has no room for this many per worker, and for as many per neighbour of a worker."""
@@ -26,9 +26,6 @@ COUNTED_STEPS_EACH = 4
 
 BATCH_ROWS = 6
 """The temporary rows of an operation in a batch: its gathered operands, intermediate values and its result."""
-
-WAVE_SHARE = 1 / 16
-"""The largest share of a GPU's memory that the results of one batch take; see `problems.device.wave_bytes`."""
 
 
 def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
@@ -59,7 +56,17 @@ def gpu_memory(arm: Arm, dim: int | None, total_bytes: float) -> Amounts:
     return {
         "for parameters (workers, problem.model, algorithm, optimizer)": stored * row_bytes,
         "for batches and probes (workers, problem.model, probe)": max(in_batch, in_probe),
+        "for CUDA graphs (problem.model, problem.batch_size)": _replicas_bytes(arm, row_bytes, total_bytes),
     } | data_memory(arm, dim, on_gpu=True)
+
+
+def _replicas_bytes(arm: Arm, row_bytes: int, total_bytes: float) -> int:
+    """Estimate the memory of the replicas that replay the gradients. A model is assumed to have no obstacle to that."""
+    if arm.problem is None or arm.problem.data is None or arm.problem.has_built_in_formulas:
+        return 0
+    activation_bytes = largest_batch(arm) * arm_footprint(arm).activations * arm.precision_bits // 8
+    count = replica_count(row_bytes, activation_bytes, REPLICAS_SHARE * total_bytes)
+    return min(count, arm.workers) * replica_bytes(row_bytes, activation_bytes)
 
 
 def _counted_rows(arm: Arm, row_bytes: int) -> tuple[int, int]:
@@ -72,7 +79,9 @@ def _counted_rows(arm: Arm, row_bytes: int) -> tuple[int, int]:
     with suppress(Exception):
         world = World(arm, arm.algorithm, 0, message_bytes(arm), min(steps, steps_limit(arm) or steps))
         holders = world.program.rows.holders
-        for window in world.event_loop(*window_size(arm.workers, row_bytes), lambda requests: [1.0] * len(requests)):
+        gradients, _ = window_size(arm.workers, row_bytes)
+        freed_rows = rows_of_window_bytes(row_bytes)
+        for window in world.event_loop(gradients, freed_rows, lambda requests: [1.0] * len(requests)):
             for op in window:
                 if isinstance(op, Combine) and len(op.terms) == 1 and op.terms[0][0] == 1:
                     values[op.out] = values[op.terms[0][1]]

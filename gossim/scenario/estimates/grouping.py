@@ -49,9 +49,12 @@ def batching_key(arm: Arm, seed: int, has_timeline: bool, device: str) -> Batchi
 
 
 def _rounds_alone_as_in_a_batch(arm: Arm, device: str) -> bool:
-    """Return whether a single worker's gradient consists of matrix products, without `vmap` or a product of vectors."""
-    widths = arm.problem.dense_widths() if arm.problem and device == "cpu" else []
-    return bool(widths) and 1 not in (*widths, *arm.batch_sizes)
+    """Return whether a single worker's gradient has the same bits when it is computed together with others."""
+    assert arm.problem is not None
+    if device == "cuda":  # replays do, but the rounding of a batched matrix product depends on the batch
+        return arm.problem.data is not None and not arm.problem.has_built_in_formulas
+    widths = arm.problem.dense_widths()
+    return bool(widths) and 1 not in (*widths, *arm.batch_sizes)  # neither `vmap` nor a product of vectors
 
 
 def _of_arm(arm: Arm, device: str) -> BatchingKey | None:

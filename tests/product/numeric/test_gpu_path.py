@@ -225,7 +225,9 @@ def test_drawn_scenarios_have_the_losses_of_the_cpu(seed, pretend):
 
 
 def test_waves_fit_the_free_memory_and_give_the_same_gradients(pretend):
-    arm = only_arm(problem=problem(MODELS["resnet"], batch_size=32), workers=16)
+    pretend.limits(graph_bytes=0)
+    model = {"model": {"name": "support.replayed_networks:UploadsWithoutWaiting"}}
+    arm = only_arm(problem=problem(model, batch_size=512), workers=16)
     workers = list(range(16))
 
     def measured(**memory):

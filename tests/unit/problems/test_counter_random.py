@@ -14,8 +14,8 @@ from gossim.problems.counter_random import StepKeys, normals, uniforms
 
 def test_keyed_numbers_have_the_statistics_of_random_numbers() -> None:
 
-    keys = StepKeys(5, "gradient_noise", workers=4, device=torch.device("cpu"))
-    workers, steps = torch.arange(4).repeat_interleave(50), torch.arange(50).repeat(4)
+    keys = StepKeys(5, "gradient_noise", workers=4)
+    workers, steps = np.repeat(np.arange(4), 50), np.tile(np.arange(50), 4)
     drawn = uniforms(keys(workers, steps), 500).numpy()
     assert scipy.stats.kstest(drawn.ravel(), "uniform").pvalue > 1e-6
     assert len(np.unique(drawn)) == drawn.size

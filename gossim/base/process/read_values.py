@@ -13,7 +13,7 @@ import os
 import sys
 import threading
 from argparse import Namespace
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import cache, cached_property
 from importlib.util import resolve_name
@@ -21,9 +21,9 @@ from types import CodeType, FunctionType, ModuleType, SimpleNamespace
 from typing import Any
 from uuid import uuid4
 
-from ...base.process.copies import UNKNOWN
-from ...base.process.pickles import ByContent
-from ...base.process.user_code import global_value, is_users_file, is_users_module, members_of
+from .copies import UNKNOWN
+from .pickles import ByContent
+from .user_code import global_value, is_users_file, is_users_module, members_of
 
 _COMPUTED_NAMES = {"getattr", "vars", "__dict__", "attrgetter"}
 _DISPLAYS = ("rich.", "tqdm.", "torch.utils.tensorboard.", "tensorboardX.")  # their objects only show values
@@ -34,13 +34,16 @@ _CACHED = type(cache(len))
 _CLASS_DATA = {"__private_attributes__", "__declaration__"}  # the only special attributes that affect results
 _ENUM_CACHE = "_value2member_map_"  # it grows when flags are combined
 
+Summarize = Callable[[object], str | None]
+"""Returns a text that is hashed in place of an object, or None if the object itself is hashed."""
 
-def value_digests(label: str, value: object) -> dict[str, str]:
+
+def value_digests(label: str, value: object, summarize: Summarize | None = None) -> dict[str, str]:
     """Return a digest of an object and of everything that the user's code can reach from it, by a readable name.
 
     Of a module, a `Namespace` and the environment, only the entries that the code names count.
     """
-    traversal = _ValueTraversal()
+    traversal = _ValueTraversal(summarize)
     traversal.add(label, value)
     while traversal.waiting:
         traversal.hash_next()
@@ -60,7 +63,8 @@ def content_digest(value: object) -> str | None:
 class _ValueTraversal:
     """The values that are `waiting` to be hashed, and the `names` and `strings` in the code and values so far."""
 
-    def __init__(self) -> None:
+    def __init__(self, summarize: Summarize | None = None) -> None:
+        self.summarize = summarize
         self.digests: dict[str, str] = {}
         self.waiting: list[tuple[str, object]] = []
         self.names: set[str] = set()
@@ -117,6 +121,9 @@ class _HashingPickler(ByContent):
         self.functions: list[object] = []
 
     def persistent_id(self, value: Any) -> Any:
+        if self.traversal.summarize and (summary := self.traversal.summarize(value)):
+            return summary
+
         # Pickle notes which equal strings and tuples are one object, so these are replaced by new objects.
         if type(value) is str:
             self.traversal.strings.add(value)
