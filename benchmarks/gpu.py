@@ -28,7 +28,7 @@ from gossim.numeric.large_rows import LargeRows
 from gossim.problems.device import device_name, device_named
 from gossim.problems.gradients.objective import outputs_in
 from gossim.problems.gradients.supervised import SupervisedProblem
-from gossim.problems.sampling.samples import samples_of
+from gossim.problems.sampling.samples import main_input, samples_of
 from gossim.problems.settings import ProblemSettings
 
 WARM_UP_WAVES = 12
@@ -48,7 +48,7 @@ DILOCO = {
 
 SGD = {"learning_rate": 0.01}
 MOMENTUM = {"learning_rate": 0.01, "momentum": 0.9, "weight_decay": 1e-4}
-ADAMW = {"name": "adamw", "learning_rate": 3e-4, "clip_norm": 1}
+ADAMW: dict[str, Any] = {"name": "adamw", "learning_rate": 3e-4, "clip_norm": 1}
 
 
 class Job(NamedTuple):
@@ -203,11 +203,14 @@ def time_gossim(job: Job, device: torch.device, dtype: str) -> Watch:
 
 def time_script(job: Job, device: torch.device) -> Watch:
     settings = ProblemSettings.model_validate(job.problem)
+    assert settings.data is not None
     samples = samples_of(settings.data, torch.float32, device)
-    inputs, labels = (part.contiguous() for part in samples.read(samples.train, slice(SCRIPT_SAMPLES)))
+    stored, labels = samples.read(samples.train, slice(SCRIPT_SAMPLES))
+    inputs = main_input(stored).contiguous()
     uses_adamw = job.optimizer is ADAMW
 
     workers = []
+    optimizer: torch.optim.Optimizer
     for _ in range(min(job.workers, SCRIPT_WORKERS)):
         network = settings.model.network(samples.shape, samples.classes).to(device)
         if uses_adamw:

@@ -17,6 +17,7 @@ import os
 import sys
 import time
 from collections.abc import Iterator, Sequence
+from contextlib import nullcontext
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -76,7 +77,7 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     from scipy.optimize import nnls
 
     from .problems.build import DTYPES
-    from .problems.device import device_name, device_named, suggesting_cpu
+    from .problems.device import device_name, device_named, suggesting_cpu, tf32_allowed
     from .problems.sampling.samples import samples_of
     from .problems.work import time_gradient
     from .scenario.sources import load
@@ -92,7 +93,8 @@ def measure_gradients(file: str, sizes: Sequence[int] | None, repeats: int) -> s
     samples = samples_of(problem.data, DTYPES[scenario.precision], device_named(scenario.device))
     loss = problem.loss_function()
     autocast = getattr(torch, problem.autocast) if problem.autocast else None
-    with suggesting_cpu(samples.device):
+    precision = tf32_allowed() if scenario.precision == "tf32" else nullcontext()
+    with precision, suggesting_cpu(samples.device):
         times = np.array([time_gradient(problem.built(), loss, samples, n, repeats, autocast) for n in counts])
     terms = np.column_stack([1 / times, counts / times])
     fixed_s, sample_s = fitted = nnls(terms, np.ones(len(counts)))[0]

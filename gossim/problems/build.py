@@ -13,7 +13,7 @@ from .data import load_data, worker_indices
 from .data._precision import require_float32_precision
 from .data._targets import IGNORED
 from .device import device_named as device_named
-from .device import repeatable
+from .device import is_gpu, repeatable
 from .gradients.choice import Choice
 from .gradients.supervised import SupervisedProblem
 from .labels import label_cautions, renumbering
@@ -86,7 +86,7 @@ def build(
     else:
         if torch_dtype == torch.float32:
             require_float32_precision(f"problem.data = {settings.data.name}", load_data(settings.data))
-        samples = Samples(settings.labelled_data(), torch_dtype, device)
+        samples = Samples(settings.labelled_data(is_gpu(device)), torch_dtype, device)
         samples.measure_on(dict(settings.evaluate))
         if spec.known:
             samples.limit_labels()

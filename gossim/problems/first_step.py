@@ -4,17 +4,16 @@ from __future__ import annotations
 
 import math
 
-import torch
-
 from ..base.process.global_rng import GLOBAL_RNG_LOCK
 from .build import build
+from .device import device_named, repeatable
 from .footprint import footprints_unchanged
 from .partition import IID
 from .problem import Problem
 from .settings import Evaluate, ProblemSettings
 from .threads import one_thread
 
-SCORED_SAMPLES = 16
+SCORED_SAMPLES = 2
 STEP_LENGTH = 0.01
 
 TOLERANCE = 1e-4
@@ -37,10 +36,11 @@ def small_problem(settings: ProblemSettings) -> ProblemSettings:
     return settings.model_copy(update=changes)
 
 
-def first_step(settings: ProblemSettings, workers: int, dtype: str) -> str | None:
+def first_step(settings: ProblemSettings, workers: int, dtype: str, device: str) -> str | None:
     """Return the scores of a `small_problem` as text, or None if computing them again gives others."""
-    with GLOBAL_RNG_LOCK, one_thread(), footprints_unchanged():
-        problem = build(settings, workers, 0, dtype, torch.device("cpu"))
+    selected = device_named(device)
+    with GLOBAL_RNG_LOCK, one_thread(), footprints_unchanged(), repeatable(selected, dtype):
+        problem = build(settings, workers, 0, dtype, selected).for_checks()
         first = _scores(problem)
         return first if are_same(first, _scores(problem)) else None
 

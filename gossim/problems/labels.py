@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
-from ..base.errors import InputError
+from ..base.errors import CachedDrawsError, InputError
 from ..base.process.call_cache import call_cache
 from ..base.validation.violations import truncated_yaml
 from .data import Dataset
@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from torch import nn
 
 
-def labelled_for(model: ModelSpec, build: Callable[[], nn.Module], data: Dataset) -> Dataset:
+def labelled_for(model: ModelSpec, build: Callable[[], nn.Module], data: Dataset, may_use_gpu: bool) -> Dataset:
     """Return the data with the labels that this model is trained on. Raises InputError."""
     labels = [label for label in data.original_labels if label != IGNORED]
     if model.known or not labels or min(labels) < 0:
@@ -31,9 +31,9 @@ def labelled_for(model: ModelSpec, build: Callable[[], nn.Module], data: Dataset
         from .gradients.convention import count_logits  # imports torch
 
         try:
-            has_every_output = max(labels) < count_logits(build, data)
+            has_every_output = max(labels) < count_logits(build, data, may_use_gpu)
             call_cache()[key] = data.with_original_labels() if has_every_output else data
-        except InputError as error:  # kept, because only the first call of a model reveals cached random numbers
+        except CachedDrawsError as error:  # kept, because only the first call of a model reveals it
             call_cache()[key] = error
     labelled: Dataset | InputError = call_cache()[key]
     if isinstance(labelled, InputError):

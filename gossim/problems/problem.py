@@ -112,6 +112,10 @@ class Problem(ABC):
         """Return the same problem, whose losses use at most `count` training samples. None means no limit."""
         return self
 
+    def for_checks(self) -> Self:
+        """Return the same problem, whose BatchNorm statistics come from one small batch."""
+        return self
+
     def selected_gradient(self, x: torch.Tensor, worker: int, selection: Selection) -> torch.Tensor:
         """Return the gradient of `selected_loss`, `(dim,)`, for all of a worker's samples or for some indices."""
         raise RunError("this problem has only the gradients of minibatches")

@@ -6,7 +6,8 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from ..algorithms._base import is_expected_to_read
-from ..base.errors import InputError, NeedsTorch, error_line
+from ..base.errors import GpuFailed, InputError, NeedsTorch, error_line
+from ..base.process.failed_gpu import reporting_failed_gpu
 from ..base.process.memory import is_out_of_memory
 from ..numeric.in_numpy.plane import NumpyFactory
 from ..numeric.planes import NUMPY, TimingOnlyFactory, TrainingFactory, training_factory
@@ -62,19 +63,20 @@ def check_arms(
 
     planes = new_factory()
     for name, arm in training.items():
-        with _errors_as_rejection(name):
+        with _errors_as_rejection(name), reporting_failed_gpu(planes.device, f"arm '{name}'"):
             dims[name] = parameter_bytes(scenario.arms[name]) * 8 // arm.number_bits
             if limits and isinstance(planes, TrainingFactory) and arm.problem and arm.problem.parameters() is None:
                 planes.measure_footprint(arm, scenario.seeds[0])
                 require_feasible(scenario, True, stored, dims)  # before the checks compute whole minibatches
 
     if planes.device == "cuda":  # the sizes of custom models and of the GPU's memory are known only now
-        planes = new_factory()
+        if device_of_run(training, dims, begun_on) != "cuda":
+            planes = new_factory()
         if limits:
             require_feasible(scenario, True, stored, dims)
 
     for name, arm in scenario.arms.items():
-        with _errors_as_rejection(name):
+        with _errors_as_rejection(name), reporting_failed_gpu(planes.device, f"arm '{name}'"):
             if name in training:
                 planes.check(training[name], scenario.seeds)
             else:
@@ -113,7 +115,7 @@ def _errors_as_rejection(arm: str) -> Iterator[None]:
     """Raise the errors of a `with` block that sets up an arm as ScenarioRejected, with the name of the arm."""
     try:
         yield
-    except (ScenarioRejected, NeedsTorch):
+    except (ScenarioRejected, NeedsTorch, GpuFailed):
         raise
     except InputError as error:
         raise ScenarioRejected(f"arm '{arm}': {error}") from None

@@ -11,7 +11,7 @@ from importlib.util import find_spec
 from queue import Empty, SimpleQueue
 from typing import Any, NamedTuple
 
-from ..base.errors import InputError, ProcessLost
+from ..base.errors import GpuFailed, InputError, ProcessLost
 from ..base.process.memory import release_memory
 from ..base.process.signals import signals_deferred
 from ..scenario.estimates.grouping import BatchingKey, batching_key, groups_of
@@ -235,7 +235,7 @@ class _Loop:
         with signals_deferred():
             outcomes = self._store_outcomes(self.running.pop(future), future)
         for _, _, outcome in outcomes:
-            if isinstance(outcome.raised, KeyboardInterrupt):
+            if isinstance(outcome.raised, KeyboardInterrupt | GpuFailed):  # no other store can go on either
                 raise outcome.raised
 
         is_announced = len(outcomes) == 1 and isinstance(self.backend, ThisProcess)

@@ -6,12 +6,16 @@ takes effect only when another stream waits for it, so code that reads its resul
 
 from __future__ import annotations
 
+import re
 from contextlib import contextmanager
 
 import torch
 from torch.utils._pytree import tree_leaves, tree_map_only
 
 CpuGenerator = torch.Generator
+
+OUT_OF_RANGE = re.compile(r"(Target|index) .*out of (bounds|range)|should be between 0 and 1")
+"""Matches the errors of the CPU's kernels that are assertions on CUDA."""
 
 
 class Generator:
@@ -128,9 +132,16 @@ class Graph:
         assert stream.is_ordered, "the replay may start before its inputs are written"
         stream.is_ordered = False
         stream.pending.append(self._run)
-        self.gpu.replays += 1
 
     def _run(self):
+        try:
+            self._run_operators()
+        except (IndexError, RuntimeError) as error:
+            if not OUT_OF_RANGE.search(str(error)):
+                raise
+            self.gpu.has_asserted = True  # only a later call reports it
+
+    def _run_operators(self):
         with torch._C._DisableTorchDispatch(), torch._C.DisableTorchFunction(), self.generator.as_default():
             for func, args, kwargs, captured in self.operators:
                 result = func(*args, **kwargs)

@@ -198,3 +198,17 @@ def counting(place, limit=10**9):
 
     Counts.count = locals()[place]
     return Counts()
+
+
+class IndexesTooFar(Plain):
+    """It looks up a row that does not exist: always, or only once its last bias has grown during training."""
+
+    def __init__(self, always=False):
+        super().__init__()
+        self.table = nn.Embedding(1, 33)
+        self.always = always
+        nn.init.zeros_(self.last.bias)
+
+    def middle(self, hidden):
+        is_too_far = (self.last.bias.detach().abs().max() > 50) | self.always
+        return self.inner(hidden) + self.table(is_too_far.long())

@@ -27,7 +27,7 @@ def load_dataset(arm: Arm | Source) -> Dataset:
     arm = single_arm(arm)
     if arm.problem is None or arm.problem.data is None:
         raise InputError("load_dataset: the arm has no data set, because `problem.data` is not set")
-    data = arm.problem.labelled_data()
+    data = arm.problem.labelled_data(may_use_gpu=arm.device != "cpu")
     if data.batches:
         raise InputError("load_dataset: data with a collate_fn have no arrays; iterate over your DataLoader instead")
     return data

@@ -34,7 +34,7 @@ def scorable_data(arm: Arm) -> Dataset | None:
     problem = arm.problem
     if not (problem and problem.data) or problem.step:
         return None
-    data = problem.labelled_data()
+    data = problem.labelled_data(may_use_gpu=arm.device != "cpu")
     return None if data.in_files or problem.loss not in (None, DEFAULT_LOSS[data.task]) else data
 
 

@@ -6,11 +6,12 @@ import gc
 import re
 import sys
 from collections.abc import Iterable
+from contextlib import suppress
 from weakref import WeakSet
 
-ALLOCATION_FAILED = re.compile(r"DefaultCPUAllocator: |CUDA error: out of memory")
-"""The two allocation failures that torch reports as a general `RuntimeError`, so that only the message identifies them:
-those of its CPU allocator, and those of the CUDA runtime outside of torch's caching allocator.
+ALLOCATION_FAILED = re.compile(r"DefaultCPUAllocator: |CUDA (driver )?error: out of memory|CU\w+_ALLOC(ATION)?_FAILED")
+"""The allocation failures that torch reports as a general `RuntimeError`, so that only the message identifies them:
+those of its CPU allocator, and those of CUDA, cuBLAS and cuDNN outside of torch's caching allocator.
 """
 
 _leftovers: WeakSet[object] = WeakSet()
@@ -30,7 +31,8 @@ def release_memory() -> None:
     """Free unreachable objects, and return torch's cached GPU memory to the driver for other processes to use."""
     gc.collect()
     if torch := sys.modules.get("torch"):
-        torch.cuda.empty_cache()  # does nothing unless CUDA is initialized
+        with suppress(RuntimeError):  # an earlier run may have left the GPU unusable
+            torch.cuda.empty_cache()  # does nothing unless CUDA is initialized
 
 
 def expect_release(objects: Iterable[object]) -> None:

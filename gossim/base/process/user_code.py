@@ -23,6 +23,9 @@ _REAL_LIBRARIES = tuple(os.path.join(os.path.realpath(folder), "") for folder in
 _SYSTEM = (*_LIBRARIES, "/proc/", "/sys/", "/dev/", "<")
 _INSTALLED_OR_GENERATED = re.compile(r"[/\\]((site|dist)-packages|__pycache__|torchinductor_|_remote_module_)")
 
+_NEVER_USERS = {"gossim", "numpy", "pandas", "pydantic", "pydantic_core", "scipy", "simpy", "torch"}
+"""The packages that algorithms and models are built on. `pip install --target` may have put them into any folder."""
+
 _LAZY_ANNOTATIONS = {"__annotate__", "__annotate_func__", "__annotations_cache__"}  # since Python 3.14
 _ADDED_BY_PYTHON = {"__dict__", "__weakref__", "__slotnames__", "__firstlineno__", "_abc_impl", *_LAZY_ANNOTATIONS}
 _ADDED_BY_PYDANTIC = {"model_config", "model_fields", "model_computed_fields"}
@@ -44,7 +47,7 @@ def is_users_module(name: str) -> bool:
     file = getattr(module, "__file__", None)
     if module is not None and file is None and getattr(module, "__spec__", None) is None:
         return "." not in name  # it was made at run time, as the module of a notebook is
-    return name == "__main__" or bool(file and is_users_file(file) and name.partition(".")[0] != "gossim")
+    return name == "__main__" or bool(file and is_users_file(file) and name.partition(".")[0] not in _NEVER_USERS)
 
 
 def members_of(cls: type) -> dict[str, Any]:

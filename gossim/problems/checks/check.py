@@ -45,16 +45,32 @@ TRIED_TRAIN_SAMPLES = 2000
 STATELESS_RULE = "a gradient may depend only on the parameters, the samples, and PyTorch's generator in train mode"
 
 
-def check_gradients(problem: Problem) -> None:
+class Unused(NamedTuple):
+    """The parameters that get no gradient from `all` minibatches that were tried, and from only `some` of them."""
+
+    all: list[str]
+    some: list[str]
+
+
+def check_gradients(problem: Problem, finds_unused: bool = False) -> Unused:
     """Raise InputError unless all methods of computing gradients agree.
 
     Batched and unbatched gradients must agree. With custom code, they must also agree with a plain PyTorch loop.
+
+    Returns:
+        If it `finds_unused`, the parameters that the first minibatches do not depend on. PyTorch's optimizers skip
+        them.
     """
+    problem = problem.for_checks()
+    unused = Unused([], [])
     with GLOBAL_RNG_LOCK, repeatable(problem.device, "float32"):  # TF32 would exceed the tolerances
         try:
             if isinstance(problem, SupervisedProblem) and not problem.known:
                 check_functions(problem)
-                _check_custom_model(problem)
+                loop = TorchLoop(problem)
+                _check_custom_model(problem, loop)
+                if finds_unused:
+                    unused = _unused_parameters(problem, loop)
                 if not (is_large(problem) and problem.loss.known and not problem.has_custom_metrics):
                     # So that a faulty custom loss or metric fails before the run.
                     problem.with_train_samples(TRIED_TRAIN_SAMPLES).losses(problem.initial())
@@ -72,24 +88,14 @@ def check_gradients(problem: Problem) -> None:
                     "outside of `torch.no_grad()`, or first call `torch.set_grad_enabled(True)`"
                 ) from None
             raise InputError(f"problem: the gradient cannot be computed: {error_line(error)}") from None
+    return unused
 
 
 def _is_on_copies(problem: Problem) -> bool:
     return isinstance(problem, SupervisedProblem) and isinstance(problem.method, OnCopies)
 
 
-class Unused(NamedTuple):
-    """The parameters that get no gradient from `all` minibatches that were tried, and from only `some` of them."""
-
-    all: list[str]
-    some: list[str]
-
-
-def unused_parameters(problem: Problem) -> Unused:
-    """Return the parameters that the first minibatches do not depend on. PyTorch's optimizers skip them."""
-    if not isinstance(problem, SupervisedProblem) or problem.known:
-        return Unused([], [])
-    loop = TorchLoop(problem)
+def _unused_parameters(problem: SupervisedProblem, loop: TorchLoop) -> Unused:
     x = problem.initial()
     unreached = []
     for step in range(1 if is_large(problem) else TRIED_MINIBATCHES):
@@ -99,8 +105,7 @@ def unused_parameters(problem: Problem) -> Unused:
     return Unused(sorted(in_all), sorted(set.union(*unreached) - in_all))
 
 
-def _check_custom_model(problem: SupervisedProblem) -> None:
-    loop = TorchLoop(problem)
+def _check_custom_model(problem: SupervisedProblem, loop: TorchLoop) -> None:
     _check_factory(problem, loop)
     _check_repeatable(problem, TorchLoop(problem))
     cases = []

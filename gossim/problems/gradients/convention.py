@@ -225,16 +225,20 @@ def _accepted_by(
     return as_given._replace(is_scalar=returns_scalar(as_given))
 
 
-def count_logits(build: Callable[[], nn.Module], data: Dataset) -> int:
+def count_logits(build: Callable[[], nn.Module], data: Dataset, may_use_gpu: bool) -> int:
     """Return the number of logits that a model returns per sample, or 0 if it returns none.
 
-    A custom model may work in only one precision or on only one device, so each is tried.
+    A custom model may work in only one precision, or only on a GPU, so each is tried if the run `may_use_gpu`.
 
     Raises:
         InputError: If the model never accepts the samples.
     """
-    errors = []
-    for device, dtype in product(_usable_devices(), (torch.float32, torch.float64)):
+    devices = [torch.device("cpu")]
+    if may_use_gpu and torch.cuda.is_available():
+        devices.append(torch.device("cuda"))
+
+    errors: list[InputError] = []
+    for device, dtype in product(devices, (torch.float32, torch.float64)):
         network = build()
         try:
             return _count_logits(cast_floats(network.to(device), dtype), Samples(data, dtype, device))
@@ -243,12 +247,6 @@ def count_logits(build: Callable[[], nn.Module], data: Dataset) -> int:
         except InputError as error:
             errors.append(error)
     raise errors[0]
-
-
-def _usable_devices() -> list[torch.device]:
-    if torch.cuda.is_available():
-        return [torch.device("cpu"), torch.device("cuda")]
-    return [torch.device("cpu")]
 
 
 @torch.no_grad()

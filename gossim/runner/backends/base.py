@@ -9,12 +9,13 @@ from collections.abc import Callable, Generator, Mapping, Sequence
 from concurrent.futures import Executor, Future
 from typing import Any, NamedTuple, Protocol, Self
 
-from ...base.errors import InputError, RunError, error_line
+from ...base.errors import GpuFailed, InputError, RunError, error_line
 from ...base.process.call_cache import one_call, warn_once
 from ...base.process.copies import UNKNOWN
 from ...numeric.planes import TrainingFactory
 from ...scenario.estimates.device_choice import device_of_run
 from ...scenario.estimates.limits import ScenarioRejected
+from ...scenario.inputs.input_hashes import local_device
 from ...scenario.inputs.value_hashes import is_ignored, is_value, label_of, source_of, without_values
 from ...scenario.scenario import Scenario
 from ...tables.manifest import TaskEntry
@@ -154,11 +155,14 @@ class SerializedTask(NamedTuple):
     directory: str
     path: list[str]
     values_budget: float
+    scored_on: str
 
     @classmethod
     def of(cls, task: Task) -> Self:
         path = [folder or os.getcwd() for folder in sys.path]
-        return cls(task.identity, task.name, task.seed, os.getcwd(), path, task.values_budget)
+        device = local_device(task.identity.device)
+        identity = task.identity.with_first_step(task.scenario, device)
+        return cls(identity, task.name, task.seed, os.getcwd(), path, task.values_budget, device)
 
     def task(self) -> Task:
         """Rebuild the task from this process's files, code and package versions."""
@@ -167,6 +171,7 @@ class SerializedTask(NamedTuple):
         sys.path += [folder for folder in self.path if folder not in sys.path and os.path.exists(folder)]
         scenario = Scenario.parse(self.identity.scenario, alone=False)
         identity = Identity.of(scenario, self.identity.with_gradients, self.identity.executor, self.identity.real)
+        identity = identity.with_first_step(scenario, self.scored_on)
         self._warn_of_other_values(identity)
         sent = {name: digest for name, digest in self.identity.inputs.items() if is_value(name)}
         identity = identity._replace(device=self.identity.device, inputs=without_values(identity.inputs) | sent)
@@ -213,7 +218,7 @@ def simulate_remotely(order: SerializedTask) -> TaskResult:
     task = f"arm '{order.name}', seed {order.seed}"
     if isinstance(raised, KeyboardInterrupt):
         raise raised
-    if isinstance(raised, OutOfMemory):
+    if isinstance(raised, OutOfMemory | GpuFailed):
         return outcome
     if isinstance(raised, InputError):
         return outcome._replace(raised=ScenarioRejected(f"{task}: {raised}"))

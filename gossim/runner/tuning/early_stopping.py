@@ -20,6 +20,7 @@ import pandas as pd
 
 from ...analysis.measures.target import is_higher_better
 from ...base.errors import RunError
+from ...base.process.failed_gpu import raise_if_gpu_failed, reporting_failed_gpu
 from ...base.process.gc_control import gc_paused
 from ...base.process.memory import is_out_of_memory, release_memory
 from ...numeric.planes import TrainingFactory, TrainingPlane
@@ -96,7 +97,7 @@ def batch_capacity(task: Task) -> int:
 def run_batch(batch: TrialBatch, job: Job) -> BatchResult:
     """Race the variants with all seeds. `job` has one of the trials, and receives the progress of all."""
     try:
-        with task_threads(job.task, job.resources.threads):
+        with reporting_failed_gpu(job.task.identity.device), task_threads(job.task, job.resources.threads):
             return _Race(batch, job).run()._replace(loaded=job.task.loaded())
     except Exception as error:  # a user's code may raise anything
         return BatchResult({}, {}, OutOfMemory.caused_by(error, job.task) if is_out_of_memory(error) else error)
@@ -148,6 +149,7 @@ class _Race:
         try:
             self._take_turns(map(self._together, groups), THRESHOLDS[device].resident_groups)
         except Exception:  # a user's code may raise anything
+            raise_if_gpu_failed(device)
             logging.getLogger("gossim").debug("a group failed; its trials now run one at a time", exc_info=True)
             has_failed = True
         if has_failed:
@@ -229,6 +231,7 @@ class _Race:
                     trial.delete_checkpoint()
                 yield from self._alone(trial, str(error))
         except RunError as error:  # the full trial fails with the same error, unless memory was short
+            raise_if_gpu_failed(task.identity.device)
             if is_out_of_memory(error):
                 raise
             trial.fail(error)

@@ -61,9 +61,7 @@ def require_feasible(
     }
     _require_memory({name: each.memory for name, each in costs.items()}, machine_bytes(), "this machine", hint)
     if on_gpu:
-        arms = {name: arm for name, arm in scenario.arms.items() if arm.problem and arm.device != "cpu"}
-        memory = {name: gpu_memory(arm, dims.get(name), gpu_bytes()) for name, arm in arms.items()}
-        _require_memory(memory, gpu_bytes(), "the GPU", hint)
+        _require_memory(_gpu_memory_by_arm(scenario, dims), gpu_bytes(), "the GPU", hint)
 
     name = max(costs, key=lambda name: sum(costs[name].events.values()))
     events = seeds * sum(sum(arm_cost.events.values()) for arm_cost in costs.values())
@@ -143,16 +141,32 @@ def require_feasible_points(points: Iterable[Point]) -> None:
 
 
 def affordable_jobs(scenario: Scenario, gradients: bool, jobs: int, dims: Mapping[str, int] | None = None) -> int:
-    """Return how many of `jobs` processes, each running one task, fit into host memory at the same time."""
+    """Return how many of `jobs` processes, each running one task, fit into memory at the same time.
+
+    The processes share the memory of the host, and are divided evenly among the GPUs.
+    """
     dims = dims or {}
     on_gpu = likely_device(scenario, gradients, dims) == "cuda"
     costs = [
         cost(arm, 1, gradients, stored=True, dim=dims.get(name), on_gpu=on_gpu) for name, arm in scenario.arms.items()
     ]
-    task_bytes = [sum(each.memory.values()) for each in costs]
-    largest = sorted(task_bytes * min(scenario.repeats, jobs), reverse=True)[:jobs]
-    available = machine_bytes()
+    jobs = _fitting([each.memory for each in costs], scenario.repeats, jobs, machine_bytes())
+    if on_gpu:
+        per_gpu = _fitting(list(_gpu_memory_by_arm(scenario, dims).values()), scenario.repeats, jobs, gpu_bytes())
+        jobs = min(jobs, per_gpu * processors(["cuda"]))
+    return jobs
+
+
+def _fitting(memory: list[Amounts], seeds: int, jobs: int, available: float) -> int:
+    """Return how many of the `jobs` largest tasks fit into the `available` bytes, but at least 1."""
+    task_bytes = [sum(amounts.values()) for amounts in memory]
+    largest = sorted(task_bytes * min(seeds, jobs), reverse=True)[:jobs]
     return next((max(1, count) for count, total in enumerate(accumulate(largest)) if total > available), jobs)
+
+
+def _gpu_memory_by_arm(scenario: Scenario, dims: Mapping[str, int]) -> dict[str, Amounts]:
+    arms = {name: arm for name, arm in scenario.arms.items() if arm.problem and arm.device != "cpu"}
+    return {name: gpu_memory(arm, dims.get(name), gpu_bytes()) for name, arm in arms.items()}
 
 
 def work_s(scenario: Scenario, gradients: bool = True) -> float:

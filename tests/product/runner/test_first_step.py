@@ -37,3 +37,24 @@ def test_the_result_after_an_edit_is_that_of_an_empty_directory(dtype, start, fo
     assert loss(0.1, "out") == before
     assert not Path("out/earlier").exists()
     assert loss(0.5, "out") == loss(0.5, "fresh") != before
+
+
+@pytest.mark.parametrize("first", ["cuda", "cpu"])
+def test_the_step_is_scored_on_the_device_of_the_stored_run(first, folder, pretend):
+    Path("weighted.py").write_text(LOSS.replace('["w"]', '["w"].to(outputs)'))
+    scenario = SCENARIO | {"problem": PROBLEM, "device": "auto"}
+
+    def run(weight):
+        save_file({"w": torch.full((10,), weight)}, "weights.safetensors")
+        return gossim.run(scenario, "out", quiet=True, jobs=1)
+
+    if first == "cuda":
+        pretend.gpu()
+    before = run(0.1)
+    (name,) = before.manifest["initial_weights"]
+    assert name.endswith(f", {first}]")
+
+    pretend.gpu()
+    assert run(0.1).manifest["started"] == before.manifest["started"]
+    assert not Path("out/earlier").exists()
+    assert run(0.5).probes.test_loss.iloc[0] == pytest.approx(5 * before.probes.test_loss.iloc[0], rel=1e-5)

@@ -23,6 +23,10 @@ FAILURES = {
     "gpu": lambda: torch.OutOfMemoryError("Tried to allocate 2.00 GiB"),
     "python": MemoryError,
     "cuda runtime": lambda: RuntimeError("CUDA error: out of memory"),
+    "cuda driver": lambda: RuntimeError("CUDA driver error: out of memory"),
+    "cublas": lambda: RuntimeError("CUDA error: CUBLAS_STATUS_ALLOC_FAILED when calling `cublasCreate(handle)`"),
+    "cudnn 8": lambda: RuntimeError("cuDNN error: CUDNN_STATUS_ALLOC_FAILED"),
+    "cudnn 9": lambda: RuntimeError("cuDNN error: CUDNN_STATUS_INTERNAL_ERROR_DEVICE_ALLOCATION_FAILED"),
 }
 RATES = {"optimizer.learning_rate": [0.05, 0.1]}
 

@@ -13,6 +13,7 @@ import gossim
 from gossim import InputError
 from gossim.scenario.estimates import limits
 from gossim.scenario.estimates.cost import cost
+from gossim.scenario.estimates.gpu_memory import gpu_memory
 from gossim.scenario.estimates.limits import require_feasible
 from gossim.scenario.estimates.machine import machine_bytes
 from support.commands import ROOT, gossim_command
@@ -295,6 +296,16 @@ def test_no_more_jobs_than_there_is_memory_for(pretend):
     for has, jobs in ((2 * large + 4 * small + 1, 6), (2 * large + small + 1, 3), (1.5 * large, 1), (1, 1)):
         pretend.memory(has)
         assert limits.affordable_jobs(described, True, 6) == jobs
+
+
+def test_no_more_jobs_than_the_gpu_has_memory_for(pretend):
+    problem = {"model": {"name": "quadratic", "dim": 10**6}}
+    described = scenario(problem=problem, repeats=6, device="cuda")
+    task_bytes = sum(gpu_memory(described.arms["arm"], None, 2**40).values())
+    pretend.gpu(total_bytes=2**40)
+    assert limits.affordable_jobs(described, True, 6) == 6
+    pretend.gpu(total_bytes=int(2.5 * task_bytes))
+    assert limits.affordable_jobs(described, True, 6) in (2, 3)  # the rows are now counted
 
 
 @pytest.mark.parametrize("collective", [{"name": "ring_events"}, {"name": "direct", "events": True}])
