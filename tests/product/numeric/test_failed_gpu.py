@@ -47,10 +47,11 @@ def test_finished_tasks_stay_stored_and_the_cpu_names_the_operation(pretend, tmp
 
 
 RATES = {"optimizer.learning_rate": [1000, 2000]}
+SWEEP = {"sweep": {"workers": [2, 3]}}
 COMMANDS = {
     "run": gossim.run,
     "sweep": lambda settings, out: gossim.sweep(settings, {"workers": [2, 3, 4]}, out, jobs=1),
-    "tuned sweep": lambda settings, out: gossim.sweep(settings, {"workers": [2, 3]}, out, tune=RATES, jobs=1),
+    "tuned sweep": lambda settings, out: gossim.tune(settings.written() | SWEEP, RATES, out, seeds=1, jobs=1),
     "tune": lambda settings, out: gossim.tune(settings, RATES, out, seeds=1, jobs=1),
     "prune": lambda settings, out: gossim.tune(settings, RATES, out, seeds=1, prune=True, jobs=1),
 }
