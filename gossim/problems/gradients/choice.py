@@ -7,7 +7,8 @@ On a CPU it depends only on the scenario and the model. On a GPU it also depends
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, NamedTuple
+from abc import abstractmethod
+from typing import NamedTuple, Self
 
 import torch
 
@@ -21,11 +22,9 @@ from .objective import Convention
 from .obstacles import obstacle_to_capture
 from .on_copies import OnCopies
 from .rounding import Case, batching_mismatch, confirmed
+from .sampled import SampledProblem
 from .trial import ModelTraits, run_trials
 from .vmapped import Vmapped
-
-if TYPE_CHECKING:
-    from .supervised import SupervisedProblem
 
 MAX_VMAP_BYTES = 2**24
 """The maximum activation size of one gradient for `vmap` on a CPU. Larger gradients are faster one at a time."""
@@ -43,7 +42,23 @@ class Choice(NamedTuple):
     traits: ModelTraits = ModelTraits()
 
 
-def choose_method(problem: SupervisedProblem) -> Choice:
+class Undecided(SampledProblem):
+    """What the choice needs from a problem that has no gradient method yet."""
+
+    @abstractmethod
+    def adopt_traits(self, traits: ModelTraits) -> None:
+        """Choose the random draws and the kernels that suit the model."""
+
+    @abstractmethod
+    def candidate(self, choice: Choice) -> Self:
+        """Return this problem with another method, for a trial. It has its own module, which a trial may change."""
+
+    @abstractmethod
+    def affordable_replicas(self, traits: ModelTraits) -> int:
+        """Return the number of captured replicas of the model for which the GPU has room."""
+
+
+def choose_method(problem: Undecided) -> Choice:
     """Return the first of `Formulas`, `Captured`, `Vmapped` and `OnCopies` that applies.
 
     On a GPU, the reason for one of the last two is the obstacle to a capture.
@@ -72,7 +87,7 @@ def choose_method(problem: SupervisedProblem) -> Choice:
     return Choice(OnCopies, obstacle or "vmap does not give its gradients", convention, traits)
 
 
-def _obstacle(problem: SupervisedProblem) -> str | None:
+def _obstacle(problem: Undecided) -> str | None:
     if problem.samples.batches:
         return "a collate_fn makes its batches"
     try:
@@ -81,7 +96,7 @@ def _obstacle(problem: SupervisedProblem) -> str | None:
         return "its gradient fails"
 
 
-def reason_against_vmap(problem: SupervisedProblem, traits: ModelTraits) -> str | None:
+def reason_against_vmap(problem: Undecided, traits: ModelTraits) -> str | None:
     """Return why `vmap` is wrong or slow for a model, as far as that is known without trying it, or None."""
     if reason := _reason_against_batching(problem):
         return reason
@@ -102,7 +117,7 @@ def reason_against_vmap(problem: SupervisedProblem, traits: ModelTraits) -> str 
     return None if fits else "its activations are large"
 
 
-def _reason_against_batching(problem: SupervisedProblem) -> str | None:
+def _reason_against_batching(problem: Undecided) -> str | None:
     """Return why the minibatches of several workers cannot go through the model together, or None."""
     samples = problem.samples
     if samples.input_names or samples.batches:
@@ -116,7 +131,7 @@ def _reason_against_batching(problem: SupervisedProblem) -> str | None:
     return None
 
 
-def _vmap_agrees(candidate: SupervisedProblem) -> bool:
+def _vmap_agrees(candidate: Undecided) -> bool:
     """Return whether `vmap` supports all operations of the model and gives the right gradients in a trial."""
     x = candidate.initial()
     noise = normals(torch.tensor([1], device=x.device), candidate.dim, x.dtype)[0]
