@@ -21,7 +21,7 @@ from gossim.algorithms import (
     check_fragments,
     overload_cautions,
 )
-from gossim.schema import Count, Fraction01, Period, Positive, Quantity, broken_at
+from gossim.schema import Count, Fraction01, Fragments, Period, Positive, Quantity, broken_at
 
 
 class DecoupledDiLoCo(Algorithm):
@@ -104,7 +104,7 @@ class DecoupledDiLoCo(Algorithm):
     name: Literal["decoupled_diloco"] = "decoupled_diloco"
     period: Period
     quorum: Count
-    fragments: Count = 1
+    fragments: Fragments = 1
     mix: Fraction01 = 0.0
     grace_s: Quantity = 0.0
     average: Literal["norm_and_direction", "mean"] = "norm_and_direction"

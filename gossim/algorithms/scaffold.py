@@ -85,10 +85,11 @@ class Scaffold(Algorithm):
         w.x = x
         correction = c - own
         new = w.zeros()
-        for _ in invitation.steps(self.period):
-            gradient = yield from w.compute_gradient()
-            w.step(gradient + correction)
-            new += gradient / self.period
+        with invitation.until_cut():
+            for _ in invitation.steps(self.period):
+                gradient = yield from w.compute_gradient()
+                w.step(gradient + correction)
+                new += gradient / self.period
         invitation.reply(w.x - x, new)
         return own if invitation.is_closed else new  # the server ignores a late c_i, so the client does too
 
@@ -97,10 +98,11 @@ class Scaffold(Algorithm):
         received: dict[int, Vector] = {}
         while True:
             replies = yield from server.invite(self.clients_per_round, server.x, c, timeout_s=self.timeout_s)
+            rate = 1.0 if server.round_was_cut else self.server_rate
             for weight, reply in replies:
                 change, own = reply.vectors
                 share = server.counts_for(reply.sender) / server.workers
-                server.x += self.server_rate * weight * change
+                server.x += rate * weight * change
                 c += share * (own - received.get(reply.sender, server.zeros()))
                 received[reply.sender] = own
             replies.clear()

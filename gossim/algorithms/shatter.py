@@ -16,7 +16,7 @@ from gossim.algorithms import (
     check_fragments,
     unfit_degree,
 )
-from gossim.schema import Count, Period, Timeout
+from gossim.schema import Count, Fragments, Period, Timeout
 
 
 class Shatter(Algorithm):
@@ -58,7 +58,7 @@ class Shatter(Algorithm):
     sends_parameters = True
 
     name: Literal["shatter"] = "shatter"
-    virtual_nodes: Count = 2
+    virtual_nodes: Fragments = 2
     degree: Count = 4
     local_steps: Period = 1
     compression: Quantization = NoCompression()

@@ -36,7 +36,7 @@ from .overrides import (
     with_values,
 )
 from .quoted_numbers import as_read
-from .scenario import Scenario
+from .scenario import WITH_GOODPUT, Scenario, lacks_goodput
 from .sources import Source, content_of, scenario_of
 from .unused import unused_settings
 from .user_objects import with_names
@@ -115,6 +115,10 @@ class Sweep:
         grid = {key: convert_grid_values(key, values) for key, values in grid.items()}
 
         points = _parse_points(base, grid, probes or {}, source)
+        if lacks_goodput([point.scenario for point in points]):
+            base = with_values(base, WITH_GOODPUT, source)
+            points = _parse_points(base, grid, probes or {}, source)
+
         unused = unused_settings(point.scenario for point in points if point.scenario.unused == "refuse")
         if unused:
             raise ScenarioError(source, unused)

@@ -1,4 +1,4 @@
-"""What drawn scenarios name besides gossim's own parts: three custom algorithms, small data, files and a scheduler.
+"""What drawn scenarios name besides gossim's own parts: four custom algorithms, small data, files and a scheduler.
 
 A drawn scenario is plain data, so that it can be printed and shrunken. It holds the rows of a file as a list, and
 PyTorch's scheduler as the word `torch`. `runnable` replaces both.
@@ -65,7 +65,22 @@ class Pulling(gossim.Algorithm):
                 w.x = (w.x + message.vectors[0]) / 2
 
 
+class Stalling(gossim.Algorithm):
+    """A deadlock: after some `rounds`, the workers wait for messages that nobody sends."""
+
+    rounds: int = 1
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            if w.round < self.rounds:
+                w.tell(w.x)
+            yield from w.gather(w.neighbours())
+            w.round += 1
+
+
 CUSTOM = {f"{__name__}:{kind.__name__}": kind for kind in (Sparing, Twice, Pulling)}
+STALLING = f"{__name__}:Stalling"
 
 POINTS = f"{__name__}:points"
 

@@ -23,6 +23,7 @@ from pydantic import (
 from pydantic_core import core_schema
 
 from ..errors import InputError, did_you_mean
+from ..limits import FRAGMENTS
 from .bounds import Bounds
 from .plain_data import with_declared_types
 from .quantities import in_unit_of, unit_of_key
@@ -186,6 +187,9 @@ def _to_integer(value: Any) -> Any:
 AS_INTEGER = BeforeValidator(_to_integer)
 """Accepts integral floats for an integer. List it after the bounds, so that pydantic combines them with the type."""
 Count = Annotated[int, Bounds("an integer >= 1", ge=1), _BOUNDED, AS_INTEGER]
+Fragments = Annotated[
+    int, Bounds(f"an integer from 1 to {FRAGMENTS.maximum:,}", ge=1, le=FRAGMENTS.maximum), AS_INTEGER
+]
 Index = Annotated[int, Bounds("an integer >= 0", ge=0), _BOUNDED, AS_INTEGER]
 
 # YAML has only lists, and sections must be immutable. This converts them at once, and thus spares a second validation.

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import suppress
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from typing import Annotated, Any, Literal, NamedTuple
 
 import numpy as np
 from pydantic import Discriminator, Tag
 
+from ...base.intervals import Intervals
 from ...base.rng import LARGEST_BLOCK, Blocks, Purpose
 from ...base.units import PER_SECOND, ticks
 from ...base.validation.fields import AS_TUPLE, AtLeastATick, Frozen, tagged
@@ -25,6 +26,9 @@ the sum over a block of longer times (above about twenty minutes) could overflow
 """
 
 NO_RULES: Sequence[Slowdown] = ()
+
+FEW_RULES = 8
+"""Applying this many straggler rules takes less time than looking up those that are in force."""
 
 
 def _union_tag(value: Any) -> str:
@@ -79,16 +83,29 @@ class ComputeSettings(Frozen):
         The random draws for the k-th gradient are the same under every algorithm.
         """
         rules: list[Slowdown] = []
+        intervals_s = []
         time_independent = True
         for number, rule in enumerate(self.stragglers):
             if rule.applies_to(worker, workers, seed, number):
                 rules.append(rule.lengthen(seed, number, worker))
+                intervals_s.append(rule.interval_s)
                 time_independent &= rule.time_independent
+        if len(rules) > FEW_RULES and not time_independent:
+            rules = [partial(_apply_rules_in_force, rules, Intervals(intervals_s))]
         if isinstance(self.time_s, Replay):
             return ReplayedPace(seed, worker, self.time_s.of_worker(worker), rules, time_independent)
         distribution = work_s if isinstance(self.time_s, str | WorkTime) else self.time_s
         assert distribution is not None
         return Pace(seed, worker, distribution, rules, time_independent)
+
+
+def _apply_rules_in_force(rules: Sequence[Slowdown], intervals_s: Intervals, seconds: float, now_s: float) -> float:
+    """Apply in their order the rules that a gradient meets. Each can lengthen it into the interval of a later one."""
+    applied = -1
+    while later := [number for number in intervals_s.between(now_s, now_s + seconds) if number > applied]:
+        applied = min(later)
+        seconds = rules[applied](seconds, now_s)
+    return seconds
 
 
 class Uneven(NamedTuple):

@@ -75,6 +75,11 @@ class Straggler(Chosen):
         return True
 
     @property
+    def interval_s(self) -> tuple[float, float]:
+        """The times outside of which the rule slows nothing down."""
+        return 0.0, math.inf
+
+    @property
     def is_uniform(self) -> bool:
         """Whether all workers have the same profile. Otherwise, only its `factor` and `extra_s` differ."""
         return True
@@ -142,6 +147,10 @@ class Temporary(Straggler):
     @property
     def time_independent(self) -> bool:
         return self.from_s == 0 and self.until_s is None
+
+    @property
+    def interval_s(self) -> tuple[float, float]:
+        return self.from_s, self.until_s or math.inf
 
     def profile(self, worker: int) -> Profile:
         return Profile(self.factor, from_s=self.from_s, until_s=self.until_s or math.inf)

@@ -9,7 +9,7 @@ from typing import Annotated, Any, Literal, NamedTuple
 
 from pydantic import Discriminator, Tag
 
-from ...base.units import PER_SECOND, ticks
+from ...base.units import PER_SECOND
 from ...base.validation.fields import PositiveQuantity
 from ..device_trace import Device
 from ..step_function import StepFunction, bytes_carried, constant, transfer_pieces
@@ -212,11 +212,12 @@ class LinkRates:
         uplinks = self.uplinks(sender, receiver)[: None if received else 1]
         return min(widest, self._pair_bandwidth(sender, receiver), *map(self.capacity, uplinks))
 
-    def takes_s(self, sender: int, receiver: int, size_bytes: float, after_s: float = 0.0) -> float:
-        """Return the seconds from first to last byte of a transfer that starts `after_s` from now, on idle links."""
+    def takes_s(self, sender: int, receiver: int, size_bytes: float, begins: int | None = None) -> float:
+        """Return the seconds from first to last byte of a transfer on idle links. It `begins` at a tick, or now."""
         if self.measured is None or not size_bytes:
             return size_bytes / self.one(sender, receiver)
-        begins = self._now() + ticks(after_s)
+        if begins is None:
+            begins = self._now()
         pieces = transfer_pieces(self.route_over_time(sender, receiver), begins, size_bytes)
         return (pieces[-1].ends - begins) / PER_SECOND
 

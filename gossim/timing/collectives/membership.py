@@ -99,7 +99,7 @@ class Membership(Averaging):
 
     def _admit(self, worker: Member, joined: simpy.Event) -> None:
         self.settled[worker] = None
-        worker.takes_part = True
+        worker.set_taking_part(True)
         worker.is_outdated = False
         joined.succeed()
 

@@ -137,6 +137,10 @@ class Clock(simpy.Environment):
         is_after_all = (priority == _Last.AFTER_ALL for _, priority, *_ in self._queue)
         return next(is_after_all, False) and not all(is_after_all)
 
+    def has_only_observers(self) -> bool:
+        """Return whether no event is pending, except `after_all` callbacks such as probes."""
+        return all(priority == _Last.AFTER_ALL for _, priority, *_ in self._queue)
+
     def last_deadline(self) -> int:
         """Return the tick of the latest pending deadline, or 0 if no deadline is pending."""
         return int(max((tick for tick, priority, *_ in self._queue if priority == _Last.DEADLINE), default=0))

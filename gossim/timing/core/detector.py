@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
+from ...base.intervals import Intervals
 from ...base.units import ticks
 from ...cluster.network.message_loss import NetworkPartition
 from .clock import Clock
@@ -83,6 +84,7 @@ class Heartbeats(Detector):
 
         self._partitions = [(ticks(partition.from_s), ticks(partition.until_s), partition) for partition in partitions]
         self._partitions.sort(key=lambda entry: entry[0], reverse=True)
+        self._intervals = Intervals([(start, end) for start, end, _ in self._partitions])
         for start, end, _ in self._partitions:
             clock.at_last(start + self._timeout, self.notify)
             clock.at_last(end, self.notify)
@@ -123,7 +125,7 @@ class Heartbeats(Detector):
     @property
     def has_outage(self) -> bool:
         """Whether any worker is down, or the network is partitioned."""
-        return bool(self._detected_at) or any(start <= self._clock.now < end for start, end, _ in self._partitions)
+        return bool(self._detected_at or self._intervals.at(self._clock.now))
 
     @property
     def knows_all_failures(self) -> bool:
@@ -145,17 +147,19 @@ class Heartbeats(Detector):
         """Return whether an outage between the two has ended at the tick `since`, or after it."""
         if self._recovered_at.get(peer, -1) >= since:
             return True
-        ended = (partition for _, end, partition in self._partitions if since <= end <= self._clock.now)
+        recent = (self._partitions[number] for number in self._intervals.between(since - 1, self._clock.now))
+        ended = (partition for _, end, partition in recent if end <= self._clock.now)
         return any(partition.separates(worker, peer, partition.from_s) for partition in ended)
 
     def _cut_off_since(self, worker: int, peer: int) -> int | None:
         """Return the tick from which partitions have separated two workers without a break, if they do now."""
         since = None
-        for start, end, partition in self._partitions:  # the latest comes first
-            if since is None:
-                continues = start <= self._clock.now < end
-            else:
-                continues = end >= since
-            if continues and partition.separates(worker, peer, partition.from_s):
-                since = start
+        tick = self._clock.now
+        while starts := self._starts_of_partitions(worker, peer, tick):
+            since = min(starts)
+            tick = since - 1
         return since
+
+    def _starts_of_partitions(self, worker: int, peer: int, tick: int) -> list[int]:
+        in_force = (self._partitions[number] for number in self._intervals.at(tick))
+        return [start for start, _, partition in in_force if partition.separates(worker, peer, partition.from_s)]

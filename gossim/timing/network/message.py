@@ -55,6 +55,7 @@ class Message:
     values: tuple[Vector | Scalar, ...] | None = None  # once it is opened; they then own its rows
     exchange: Exchange | None = None  # the traffic counters of its sender and receiver, once sent
     uncounted_bytes: int | None = None  # its size, if it has taken no time, and is neither merged nor dropped yet
+    never_left: bool = False  # whether its sender has crashed before the first byte left
     arrived: int | None = None  # the tick of its arrival, if the timeline was being recorded
     merged_at: int | None = None  # the tick at which it was merged
     after: StepPosition = BEFORE_ANY_STEP  # its position among the gradient steps when it was sent

@@ -66,12 +66,18 @@ class PendingGradient:
 
 
 class PendingAverage:
-    """An average whose values have been sent. `yield from` waits for it once, and returns it."""
+    """An average whose values have been sent. `yield from` waits for it once, and returns it.
 
-    __slots__ = ("_averaging",)
+    After its last gradient of a phase, a worker does not send until it asks for the result. If it begins a gradient
+    first, it leaves the phase, and the messages would belong to a round that never ends.
+    """
 
-    def __init__(self, averaging: Generator[Any, Any, Any]):
-        next(averaging)  # it pauses once the values have been sent
+    __slots__ = ("_averaging", "_is_sent")
+
+    def __init__(self, averaging: Generator[Any, Any, Any], sends_now: bool):
+        if sends_now:
+            next(averaging)  # it pauses once the values have been sent
+        self._is_sent = sends_now
         self._averaging: Generator[Any, Any, Any] | None = averaging
 
     def __iter__(self) -> Generator[simpy.Event, Any, Any]:
@@ -79,4 +85,6 @@ class PendingAverage:
         if averaging is None:
             raise AlgorithmError("the result of this average has already been taken: store it in a variable")
         self._averaging = None
+        if not self._is_sent:
+            next(averaging)
         return averaging

@@ -105,6 +105,9 @@ class Asking(Rounds):
         request = request_type(self, cast(Node, self.peers.node(peer)), answer, reliable, by_lot)
         return self._send_request(request, rows, timeout_s, version, meanwhile, size_bytes, note)
 
+    def _record_report(self) -> None:
+        """Record that the worker sends vectors with a request, so that a server has its work so far."""
+
     def _send_request(
         self,
         request: Request,
@@ -127,6 +130,7 @@ class Asking(Rounds):
         network = self.context.network
         rows = [rows] if isinstance(rows, Value) else rows
         if rows:
+            self._record_report()
             message = self._pack(peer, *rows, version=version, note=note)
             size = self._total_bytes(message) if size_bytes is None else size_bytes
             self.transmit(message, size, request.reach, reliable, request.close)

@@ -29,6 +29,12 @@ class VectorOptimizer:
     def x(self, vector: Vector) -> None:
         as_vector(vector, "`optimizer.x`", self._node.context.leases).write_to(self._row)
 
+    def _take_over(self, other: VectorOptimizer) -> None:
+        """Copy the parameters and the state of another worker's optimizer."""
+        self.x = other.x
+        if self._optimizer and other._optimizer:
+            self._optimizer.take_over(other._optimizer)
+
     def step(self, gradient: Vector, at: float | None = None) -> None:
         """Take one step. `at` is its number in the schedule, and defaults to the number of earlier steps."""
         context = self._node.context
