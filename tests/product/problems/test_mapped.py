@@ -34,6 +34,11 @@ KINDS: list[Any] = [
 CLOCK = {"network": {"latency_s": 0.0, "bandwidth_bytes_per_s": None}}
 
 
+@pytest.fixture
+def map_small_files(monkeypatch):
+    monkeypatch.setattr("gossim.problems.data.npz.MAPPED_TOKENS", 100)
+
+
 def npz(file, x, save=np.savez):
     save(file, train_x=x[:40], train_y=Y[:40], test_x=x[40:], test_y=Y[40:])
     return DATA["npz"].model_validate({"name": "npz", "file": str(file)})
@@ -47,6 +52,7 @@ def learning(file: Path, model: Any = None, **more: Any) -> dict[str, Any]:
 @pytest.mark.sample("float32-float64-2-False", "float64-float64-3-True", "float64-int8-2-True")
 @pytest.mark.parametrize("x", KINDS, ids=lambda x: f"{x.dtype}-{x.ndim}-{x.flags.c_contiguous}")
 @pytest.mark.parametrize("dtype", ["float32", "float64"])
+@pytest.mark.usefixtures("map_small_files")
 def test_samples_are_those_of_the_arrays(x: np.ndarray, dtype: str, tmp_path: Path) -> None:
     compressed = samples_of(npz(tmp_path / "c.npz", x, np.savez_compressed))
     data = samples_of(npz(tmp_path / "a.npz", x))
@@ -76,6 +82,7 @@ def flat(classes: int) -> torch.nn.Module:
     return Flat(6, classes)
 
 
+@pytest.mark.usefixtures("map_small_files")
 def test_a_run_has_the_same_bytes(tmp_path: Path) -> None:
     npz(tmp_path / "a.npz", X)
     npz(tmp_path / "c.npz", X, np.savez_compressed)
@@ -84,6 +91,14 @@ def test_a_run_has_the_same_bytes(tmp_path: Path) -> None:
         assert mapped.probes.equals(held.probes)
 
 
+def test_a_small_file_is_loaded_and_so_has_a_suboptimality(tmp_path: Path) -> None:
+    assert not samples_of(npz(tmp_path / "a.npz", X)).in_files
+    settings = learning(tmp_path / "a.npz", probe={"suboptimality": True})
+    settings["problem"]["l2"] = 0.01
+    assert (gossim.run(scenario(**settings)).probes["suboptimality"] > 0).all()
+
+
+@pytest.mark.usefixtures("map_small_files")
 def test_without_a_test_split_arrays_are_read(tmp_path: Path) -> None:
     np.savez(tmp_path / "a.npz", train_x=X, train_y=Y)
     assert not samples_of({"name": "npz", "file": str(tmp_path / "a.npz")}).in_files
@@ -116,6 +131,7 @@ def test_there_is_no_copy_in_memory(tmp_path: Path) -> None:
     assert next(size for what, size in estimated.items() if what.startswith("for data")) < size_bytes / 2
 
 
+@pytest.mark.usefixtures("map_small_files")
 def test_modifying_the_file_stops_the_run(tmp_path: Path) -> None:
     npz(tmp_path / "a.npz", X)
     problem: Any = gradients_of(only_arm(**learning(tmp_path / "a.npz")), workers=4)
@@ -131,6 +147,7 @@ def test_modifying_the_file_stops_the_run(tmp_path: Path) -> None:
         problem.losses(problem.initial())
 
 
+@pytest.mark.usefixtures("map_small_files")
 def test_a_damaged_file_is_rejected(tmp_path: Path) -> None:
     spec = npz(tmp_path / "a.npz", X)
     content = bytearray((tmp_path / "a.npz").read_bytes())
@@ -141,6 +158,7 @@ def test_a_damaged_file_is_rejected(tmp_path: Path) -> None:
         samples_of(spec)
 
 
+@pytest.mark.usefixtures("map_small_files")
 @pytest.mark.parametrize(
     ("x", "said"),
     [
