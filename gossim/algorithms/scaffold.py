@@ -83,12 +83,11 @@ class Scaffold(Algorithm):
         invitation = yield from w.invitation(self.period)
         x, c = invitation.vectors
         w.x = x
-        correction = c - own
         new = w.zeros()
         with invitation.until_cut():
             for _ in invitation.steps(self.period):
                 gradient = yield from w.compute_gradient()
-                w.step(gradient + correction)
+                w.step(gradient + (c - own))
                 new += gradient / self.period
         invitation.reply(w.x - x, new)
         return own if invitation.is_closed else new  # the server ignores a late c_i, so the client does too

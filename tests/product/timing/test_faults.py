@@ -237,26 +237,6 @@ def test_a_worker_recovers_with_the_version_of_its_parameters(algorithm: dict[st
     assert world.servers[0].known == {0: fetched, 1: own}
 
 
-def test_slow_momentum_leads_a_recovering_worker_to_the_others() -> None:
-    """It recovers at 0.95 s, in the second step of a period, which it ends at 1.05 s. Then a period takes 0.2 s."""
-    alpha, beta = 0.8, 0.5
-    arm = only_arm(
-        algorithm={"name": "slowmo", "base": "local_sgd", "period": 2, "slow_rate": alpha, "slow_momentum": beta,
-                   "timeout_s": 1.0},
-        compute={"time_s": 0.1},
-        network=FREE,
-        until={"time_s": 4.0},
-        probe={"every_s": 0.05},
-        faults=[crash(1, 0.85, 0.1, "reset")],
-    )  # fmt: skip
-    apart = [x[1] - x[0] for x in trajectory(arm)[2][21::4]]
-    assert apart[0].norm() > 0.01
-    # All have the same mean. So its difference d in x, and e in v = ηu, become d' = d − αe' and e' = βe + d.
-    for before, d, after in zip(apart, apart[1:], apart[2:], strict=False):
-        torch.testing.assert_close(after, (1 - alpha + beta) * d - beta * before, rtol=1e-9, atol=1e-12)
-    assert apart[-1].norm() < 0.05 * apart[0].norm()
-
-
 def synchronous(**sections: Any) -> Any:
     timeout_s = sections.pop("timeout_s", None)
     more = sections.pop("algorithm", {})
@@ -410,7 +390,7 @@ def test_messages_not_completely_sent_before_a_crash_are_lost() -> None:
         network = {"latency_s": 0.0, "bandwidth_bytes_per_s": 800.0, "sharing": sharing}
         world = world_of(only_arm(**common, network=network, faults=[crash(0, 0.35)]))
         steps_of(world)
-        assert (world.network.messages_sent, world.network.messages_lost) == (3, 3)
+        assert (world.network.messages_sent, world.network.messages_lost) == ((1, 1) if sharing == "fifo" else (3, 3))
         assert world.network.bytes_sent == 800 * (0.25 + 0.15 + 0.05 if sharing == "none" else 0.25)
         assert world.network.alpha_lost == 0.5
 

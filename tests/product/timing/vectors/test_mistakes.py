@@ -132,7 +132,7 @@ def test_local_steps_report_that_they_bypass_a_replaced_step():
     assert any("has no effect on `w.local_steps`" in text for text in entry["warnings"])
 
 
-def test_a_deadlock_names_the_waiting_line_even_if_only_the_last_probe_follows(caplog):
+def test_a_deadlock_names_the_waiting_line_even_if_only_the_last_probe_follows():
     def worker(w):
         yield from w.compute_gradient()
         yield w.news()
@@ -140,5 +140,5 @@ def test_a_deadlock_names_the_waiting_line_even_if_only_the_last_probe_follows(c
     place = f"worker 0 waits at test_mistakes.py, line {worker.__code__.co_firstlineno + 2}"
     with pytest.raises(gossim.RunError, match=place):
         run(worker)
-    run(worker, until={"time_s": 3.0}, probe={"every_s": 3.0})
-    assert place in caplog.text
+    with pytest.raises(gossim.RunError, match=place):
+        run(worker, until={"time_s": 3.0}, probe={"every_s": 3.0})
