@@ -50,7 +50,7 @@ class ShownTable(NamedTuple):
         """Return the cells as a DataFrame, one row per arm, without line breaks."""
         names, cells = zip(*self.rows, strict=True)
         shown = pd.DataFrame(list(cells), index=pd.Index(names, name="arm"), columns=self.headings)
-        return shown.map(_in_one_line).rename(index=_in_one_line, columns=_in_one_line)
+        return shown.map(_in_one_line).rename(index=_in_one_line, columns=heading_in_one_line)
 
 
 def terminal_table(
@@ -70,6 +70,11 @@ def terminal_table(
     for label, cells in rows:
         rendered.add_row(*(escape(printable(text)) for text in (label, *cells)))
     return rendered
+
+
+def heading_in_one_line(heading: str) -> str:
+    """Undo the line breaks of a heading, and the hyphen before one that splits a word."""
+    return _in_one_line(heading.replace("-\n", ""))
 
 
 def _in_one_line(text: str) -> str:
