@@ -25,9 +25,9 @@ LONG_WAITING = 1 / 3
 
 def tune_command(scenario: Scenario, problems: Sequence[Problem], directory: str) -> str | None:
     """Return the command that tunes the run in `directory`, if an arm has a bad loss, and no evident cause of it."""
-    overloaded = {problem.arm for problem in problems if problem.kind == OVERLOADED or problem.strained_link}
+    explained = {problem.arm for problem in problems if problem.kind == OVERLOADED or problem.other_cause}
     with_bad_loss = {problem.arm for problem in problems if problem.kind in ABOUT_THE_RATE}
-    diagnosed = [scenario.arms[name] for name in with_bad_loss - overloaded]
+    diagnosed = [scenario.arms[name] for name in with_bad_loss - explained]
     if all(arm.has_byzantine_workers for arm in diagnosed):
         return None
     has_rates = all(arm.optimizer and np.any(arm.optimizer.learning_rate) for arm in scenario.arms.values())

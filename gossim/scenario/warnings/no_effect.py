@@ -121,6 +121,15 @@ def idle_detector(scenario: Compared) -> Iterator[Violation]:
         yield Violation(("heartbeat_timeout_s",), arms[0].heartbeat_timeout_s, rule)
 
 
+def gossip_timeout_s(arm: Arm) -> float | None:
+    """Return the `timeout_s` of a built-in algorithm that waits only in rounds of gossip, where it is no deadline."""
+    algorithm = arm.algorithm
+    timeout_s: float | None = getattr(algorithm, "timeout_s", None)
+    if timeout_s is None or arm.workers == 1 or not is_built_in(type(algorithm)):
+        return None
+    return timeout_s if has_only_gossip_rounds(algorithm._expected_methods(arm)) else None
+
+
 def idle_timeouts(scenario: Compared) -> Iterator[Violation]:
     """Warn about timeouts in rounds of gossip, unless some arm needs one for the same algorithm."""
     unreliable = [arm for arm in scenario.arms.values() if arm.faults or arm.loses_messages]
@@ -128,10 +137,8 @@ def idle_timeouts(scenario: Compared) -> Iterator[Violation]:
 
     def check(arm: Arm) -> Iterator[Violation]:
         algorithm = arm.algorithm
-        timeout_s = getattr(algorithm, "timeout_s", None)
-        if timeout_s is None or algorithm.name in needed or not is_built_in(type(algorithm)):
-            return
-        if arm.workers > 1 and has_only_gossip_rounds(algorithm._expected_methods(arm)):
+        timeout_s = gossip_timeout_s(arm)
+        if algorithm.name not in needed and timeout_s is not None:
             rule = "has no effect in the simulation, because no worker can fail and no message can be lost"
             yield Violation(("algorithm", "timeout_s"), timeout_s, f"{rule}; in rounds of gossip, it is not a deadline")
 
