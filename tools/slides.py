@@ -37,6 +37,7 @@ PANELS = {
 
 COLOURS = {
     "pull": "#0173b2",
+    "pull_always": "#b2182b",
     "synchronous": "#de8f05",
     "backup": "#029e73",
     "single": "#555555",
@@ -62,6 +63,9 @@ def curves_of(results: gossim.Results) -> pd.DataFrame:
 
 def figure_of(curves: pd.DataFrame, panels: list[tuple[str, str]]) -> Figure:
     """Draw the median of the seeds, with a band for their range."""
+    steps = curves.groupby(["arm", "time_s"])["steps_per_worker"].transform("median")  # the seeds share only the times
+    curves = curves.assign(steps_per_worker=steps)
+
     figure = Figure(figsize=(10, 3.4), layout="constrained")
     for number, (axes, (x, y)) in enumerate(zip(figure.subplots(1, len(panels)), panels, strict=True)):
         options = {"hue": "arm", "style": "arm", "palette": COLOURS, "dashes": DASHES, "legend": number == 0}
