@@ -41,7 +41,9 @@ class Experiment(NamedTuple):
 def experiment_of(
     base: Scenario, name: str, controls: Sequence[Control], request: Request, custom: type[Algorithm] | None = None
 ) -> Experiment:
-    """Apply a request to the arm `name` of a scenario. `custom` replaces its algorithm.
+    """Apply a request to the arm `name` of a scenario.
+
+    `custom` replaces its algorithm last, so it gets the hyperparameters with which the built-in one would run.
 
     Raises:
         InputError: If a control has no such value, a click names no worker, or the result is not a valid scenario.
@@ -60,24 +62,14 @@ def experiment_of(
         _renumber_listed_workers(data, arm.workers)
     for click in request.clicks:
         _apply_click(data, click)
-    if custom is None:
-        notes += _expose_collective(data, arm)
-    else:
-        kept = {key: value for key, value in data["algorithm"].items() if key in custom.model_fields}
-        data["algorithm"] = kept | {"name": f"{custom.__module__}:{custom.__name__}"}
-    algorithm = data.pop("algorithm")
-    data["arms"] = {name if custom is None else "my_algorithm": {"algorithm": algorithm}}
+
     with trusting(base.trust):
-        try:
-            return Experiment(Scenario.parse(data, SOURCE), notes)
-        except ScenarioError:
-            if custom is not None or not _may_lack_timeout(data, arm):
-                raise
-        margin_s = round_significant(TIMEOUT_SHARE * (arm.probe.max_every_s or arm.probe.every_s), 1)
-        algorithm["timeout_s"] = margin_s  # without any, the scenario cannot be parsed
-        algorithm["timeout_s"] = _timeout_s(Scenario.parse(data, SOURCE), request.clicks, margin_s)
-        notes.append(f"A worker goes on without a missing message after {algorithm['timeout_s']:g} s.")
-        return Experiment(Scenario.parse(data, SOURCE), notes)
+        added = _expose_collective(data, arm) | _add_timeout(data, name, arm, request.clicks)
+        if custom is not None:
+            notes += _replace_algorithm(data, custom)
+            name = "my_algorithm"
+        notes += [note for field, note in added.items() if field in data["algorithm"]]
+        return Experiment(_parsed(data, name), notes)
 
 
 def can_change(base: Scenario, name: str, control: Control) -> bool:
@@ -114,6 +106,20 @@ def _alone(base: Scenario, name: str) -> ScenarioDict:
         data["byzantine"] = [data["byzantine"]]
     data["workers"] = arm.workers
     return data
+
+
+def _parsed(data: ScenarioDict, name: str) -> Scenario:
+    """Return the scenario whose only arm, `name`, has the sections of `data`."""
+    shared = {key: value for key, value in data.items() if key != "algorithm"}
+    return Scenario.parse(shared | {"arms": {name: {"algorithm": data["algorithm"]}}}, SOURCE)
+
+
+def _replace_algorithm(data: ScenarioDict, custom: type[Algorithm]) -> list[str]:
+    """Give `custom` the hyperparameters for which it has a field, and return a note on each other one."""
+    written = data["algorithm"]
+    kept = {key: value for key, value in written.items() if key in custom.model_fields}
+    data["algorithm"] = kept | {"name": f"{custom.__module__}:{custom.__name__}"}
+    return [f"The code has no field {key}, so it runs without this setting." for key in written if key not in kept]
 
 
 def _apply_control(data: ScenarioDict, control: Control, value: str) -> None:
@@ -158,6 +164,21 @@ def _may_lack_timeout(data: ScenarioDict, arm: Arm) -> bool:
     return has_outages and getattr(arm.algorithm, "timeout_s", 0) is None
 
 
+def _add_timeout(data: ScenarioDict, name: str, arm: Arm, clicks: Sequence[Click]) -> dict[str, str]:
+    """Set `timeout_s` if the scenario is invalid without it, and return a note on that, by field."""
+    if not _may_lack_timeout(data, arm):
+        return {}
+    with suppress(ScenarioError):
+        _parsed(data, name)
+        return {}
+
+    algorithm = data["algorithm"]
+    margin_s = round_significant(TIMEOUT_SHARE * (arm.probe.max_every_s or arm.probe.every_s), 1)
+    algorithm["timeout_s"] = margin_s  # without any, the scenario cannot be parsed
+    algorithm["timeout_s"] = _timeout_s(_parsed(data, name), clicks, margin_s)
+    return {"timeout_s": f"A worker goes on without a missing message after {algorithm['timeout_s']:g} s."}
+
+
 def _timeout_s(scenario: Scenario, clicks: Sequence[Click], margin_s: float) -> float:
     """Return a timeout that does not expire before a click, and that no further click changes."""
     (arm,) = scenario.arms.values()
@@ -179,16 +200,16 @@ def _longest_round_trip_s(arm: Arm, seed: int) -> float:
     return 2 * one_way_s
 
 
-def _expose_collective(data: ScenarioDict, arm: Arm) -> list[str]:
-    """Simulate an all-reduce message by message if the network can lose these, and return a note on that."""
+def _expose_collective(data: ScenarioDict, arm: Arm) -> dict[str, str]:
+    """Simulate an all-reduce message by message if the network can lose these, and return a note on that, by field."""
     collective = getattr(arm.algorithm, "collective", None)
     if not isinstance(collective, Collective) or not _may_lose_messages(data):
-        return []
+        return {}
     if collective.sends or "events" not in type(collective).model_fields:
-        return []
+        return {}
     written = collective.model_dump(exclude_defaults=True)
     data["algorithm"]["collective"] = {**written, "name": collective.name, "events": True}
-    return ["The all-reduce is simulated message by message, and resends lost ones."]
+    return {"collective": "The all-reduce is simulated message by message, and resends lost ones."}
 
 
 def _renumber_listed_workers(data: ScenarioDict, before: int) -> None:

@@ -78,6 +78,12 @@ def alpha_sums(trace: dict[str, Any]) -> np.ndarray:
     return states(trace, "alpha")[1:].sum(axis=1) + elsewhere
 
 
+def assert_same_probes(trace: dict[str, Any], expected: dict[str, Any]) -> None:
+    for column, values in expected["probes"].items():
+        found = np.array(trace["probes"][column], dtype=float)
+        np.testing.assert_allclose(found, np.array(values, dtype=float), atol=1e-11, err_msg=column)
+
+
 def assert_same_as_run(answer: dict[str, Any], rtol: float = 1e-9) -> None:
     """Check the probes of an answer, and its time to the target, against `gossim.run` of its scenario."""
     results = gossim.run(yaml12.read(answer["scenario"]), quiet=True)

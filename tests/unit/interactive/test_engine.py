@@ -18,7 +18,17 @@ from gossim.interactive.lessons import Lesson
 from gossim.interactive.request import Request
 from gossim.problems.threads import threads_for_torch
 from support.commands import ROOT
-from support.playground import LESSONS, STARTERS, alpha_sums, asked, assert_same_as_run, question, states, traced
+from support.playground import (
+    LESSONS,
+    STARTERS,
+    alpha_sums,
+    asked,
+    assert_same_as_run,
+    assert_same_probes,
+    question,
+    states,
+    traced,
+)
 
 pytestmark = pytest.mark.system
 
@@ -112,15 +122,26 @@ def test_the_terms_of_an_event_give_its_result(arm: str) -> None:
     ("lesson", "arm", "starter", "values"),
     [
         ("straggler", "gossip", "gosgd_push", {"duration": "15", "p": "0.5"}),
-        ("push_sum", "pull", "gosgd_pull", {"duration": "10", "p": "0.5"}),
+        ("push_sum", "pull", "gosgd_pull", {"duration": "20", "p": "0.5"}),
         ("straggler", "allreduce", "allreduce", {"duration": "15"}),
-        ("rounds", "rounds", "dpsgd", SHORT),  # it sends after its step, so random step times would differ
+        ("straggler", "allreduce", "allreduce", {"duration": "15", "backup": "1"}),
+        ("straggler", "rounds", "dpsgd", {"duration": "15"}),
+        ("faults", "rounds", "dpsgd", {"duration": "20", "aggregate": "median", "loss": "0.2"}),
     ],
 )
-def test_the_starter_code_is_the_built_in_algorithm(lesson: str, arm: str, starter: str, values: dict) -> None:
-    built_in, edited = (traced(lesson, code, arm=arm, values=values) for code in (None, STARTERS[starter]))
-    for column in ("consensus_distance", built_in["measure"]):
-        np.testing.assert_allclose(edited["probes"][column], built_in["probes"][column], atol=1e-12)
+@pytest.mark.parametrize("click", [None, {"kind": "stop", "workers": [3]}, {"kind": "cut", "workers": [0, 1]}])
+def test_the_starter_code_is_the_built_in_algorithm(lesson, arm, starter, values, click) -> None:
+    request = {"arm": arm, "values": values, "clicks": [click | {"from_s": 5.5, "until_s": 12.5}] if click else []}
+    built_in, edited = (asked(lesson, code, **request) for code in (None, STARTERS[starter]))
+    assert_same_probes(edited["trace"], built_in["trace"])
+    assert edited["notes"] == built_in["notes"]
+
+
+def test_a_note_names_a_setting_that_the_code_cannot_take() -> None:
+    answer = asked(
+        "straggler", STARTERS["gosgd_push"], arm="rounds", clicks=[{"kind": "stop", "workers": [3], "from_s": 5}]
+    )
+    assert answer["notes"] == ["The code has no field timeout_s, so it runs without this setting."]
 
 
 @pytest.mark.parametrize(
@@ -143,7 +164,7 @@ def test_an_error_names_the_line_of_the_code(old: str, new: str, line: int | Non
 def test_a_loop_in_which_no_time_passes_ends(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(tracing, "MAX_CLOCK_STEPS", 100)
     result = asked(
-        "rounds", STARTERS["dpsgd"].replace("g = yield from w.compute_gradient()", "yield w.wait(0); continue")
+        "rounds", STARTERS["dpsgd"].replace("while True:", "while True:\n            yield w.wait(0); continue")
     )
     assert result["notes"] == ["This is only the first 0 s of the run; gossim run completes it."]
 
