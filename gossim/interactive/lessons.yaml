@@ -361,14 +361,15 @@
     - text: >-
         Eight workers descend the same bowl with noisy gradients, and push after each step with the probability p = 1.
         With p = 0 they never communicate. What is the loss of their mean after the descent?
-      choices: [It is about the same, It is eight times as high, It does not fall]
+      choices: [It falls about as far, It stays eight times as high, It does not fall]
       correct: 0
       task: Move p to 0.
       change: {values: {p: "0"}}
       shows: [plane, measure, cluster]
       answer: >-
         The workers spread out, but their mean does not get worse. The gradient of a quadratic is linear, so the mean of
-        the gradients is the gradient at the mean. On this problem, one average at the end is enough.
+        the gradients is the gradient at the mean. Both losses fall from 22 to a floor of noise, where each varies more
+        than tenfold, so their last values differ by chance. On this problem, one average at the end is enough.
     - text: >-
         Now each worker has different data, and thus its own optimum (+). The bowl of worker 7 is steeper. What does
         p = 0 do to the loss of the mean?

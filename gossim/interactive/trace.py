@@ -36,6 +36,7 @@ class Tracer:
         start: The state of each node before the first event.
         events: The events that changed a node or a message, in order.
         messages: The messages, in the order in which they were sent.
+        blockages: The intervals in which everything on its way waits for a cut link. The last may have no `until_s`.
         was_due: Whether the run was stopped for lack of real time.
     """
 
@@ -53,6 +54,7 @@ class Tracer:
         )
         self.events: list[Record] = []
         self.messages: list[Record] = []
+        self.blockages: list[Record] = []
         self.was_due = False
         self._is_weighted = arm.algorithm.weighted
         self._learns = arm.problem is not None and arm.problem.model.learns
@@ -72,6 +74,7 @@ class Tracer:
     def run(self, is_due: Callable[[], bool]) -> None:
         """Run until the end of the scenario, until the trace is full, or until `is_due` returns true."""
         for _ in islice(self.world.events(self._record, self.plane.evaluate), MAX_CLOCK_STEPS):
+            self._note_blockage()
             if len(self.events) + len(self.messages) >= MAX_EVENTS:
                 break
             if is_due():
@@ -87,6 +90,15 @@ class Tracer:
         for message in self.messages:
             message["arrived_s"] = arrivals.get((message["sender"], message["receiver"], message["sent_s"]))
         return [tuple(each[:4]) for each in intervals if each.activity != "message"]  # type: ignore[misc]
+
+    def _note_blockage(self) -> None:
+        network = self.world.network
+        is_blocked = not network.is_idle and not network.can_deliver()
+        was_blocked = bool(self.blockages) and self.blockages[-1]["until_s"] is None
+        if is_blocked and not was_blocked:
+            self.blockages.append({"from_s": self.world.clock.now_s, "until_s": None})
+        elif was_blocked and not is_blocked:
+            self.blockages[-1]["until_s"] = self.world.clock.now_s
 
     def _record(self, ops: Sequence[Op]) -> None:
         """Execute the operations of one event of the clock, and record what has changed."""

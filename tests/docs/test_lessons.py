@@ -293,7 +293,11 @@ class TestSGD:
         assert 1 / 2 < ratio < 2
         apart, together = (over_seeds("sgd", 1, "consensus_distance", changed) for changed in (True, False))
         assert (apart > together).all()
-        says("sgd", 1, "It is about the same")
+        for changed in (True, False):
+            losses = question_run("sgd", 1, changed)["probes"]["test_loss"]
+            assert losses[0] == pytest.approx(22)
+            assert 10 * min(losses[40:]) < max(losses[40:]) < 0.1
+        says("sgd", 1, "It falls about as far", "fall from 22", "more than tenfold")
 
     def test_on_different_data_the_mean_of_the_optima_is_wrong(self) -> None:
         _, optima, loss = different_data()

@@ -16,6 +16,7 @@ import pytest
 
 import gossim
 from gossim.interactive import site
+from gossim.interactive.downloads import download as download
 from gossim.interactive.local_engine import BUDGETS_S as BUDGETS_S
 from gossim.interactive.stored_runs import stored_runs
 from support.browser import CHROMIUM

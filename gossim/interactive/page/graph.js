@@ -36,7 +36,8 @@ export class Graph {
     this.places = placesOf(trace)
     this.decimals = decimalsOf(replay)
     this.faults = new Map(trace.faulty.map(node => [node, faultOf(node, trace.messages)]))
-    this.links = trace.links.map(link => this.#link(link, onClick))
+    this.links = replay.links.map(link => this.#link(link, onClick))
+    for (const element of this.links.slice(trace.links.length)) element.classList.add("only-cut")
     this.nodes = trace.start.map((_, node) => this.#node(node, onClick))
     this.dots = svg("g")
     rebuild(
@@ -54,8 +55,9 @@ export class Graph {
     const used = (event?.merged ?? []).map(each =>
       [messages[each].sender, messages[each].receiver].sort((a, b) => a - b).join(),
     )
-    trace.links.forEach((link, index) => {
-      const isCut = trace.cuts.some(cut => cut.link.join() === link.join() && isDuring(cut, position.time))
+    const cut = new Set(this.replay.cutAt(position.time).map(link => link.join()))
+    this.replay.links.forEach((link, index) => {
+      const isCut = cut.has(link.join())
       const element = this.links[index]
       element.classList.toggle("cut", isCut)
       element.classList.toggle("used", used.includes(link.join()))
@@ -117,7 +119,7 @@ export class Graph {
     // A heavy disc would push its labels onto the texts above and below the graph.
     const reach = this.isPlain ? Infinity : LABEL_REACH
     const inView = offset => Math.min(reach - y, Math.max(-reach - y, offset)).toFixed(1)
-    const badgeY = inView((y > 1 ? 1 : -1) * (outer + 8 * scale))
+    const badgeY = inView(badgeSide({y}) * (outer + 8 * scale))
     set(badge, {transform: `translate(${this.isPlain ? x / 3 : 0} ${badgeY}) scale(${scale})`})
     set(index, {x: (outward.x * (outer + 14)).toFixed(1), y: inView(outward.y * (outer + 14))})
     return r
@@ -157,7 +159,7 @@ export class Graph {
     const lines = this.#lines(x, alpha)
     const isSmall = r < SMALL_DISC * this.radius
     element.classList.toggle("small", isSmall)
-    if (isSmall) moveOutside(lines, r)
+    if (isSmall) moveOutside(lines, r, badge ? badgeSide(this.places[node]) : 0)
     for (const [index, text] of [first, second, weight].entries()) {
       setText(text, lines[index]?.text ?? "")
       if (lines[index]) set(text, {y: lines[index].y, "font-size": lines[index].size})
@@ -326,13 +328,24 @@ function arrowKeyGroup(elements) {
   return elements
 }
 
-/** Put the coordinates above a disc of this radius, and α below it. */
-function moveOutside([first, second, weight], radius) {
-  let top = -radius - 1
-  for (const line of [second, first].filter(Boolean)) {
-    line.size = 0.8 * line.size
-    line.y = top - line.size / 2
-    top -= line.size
+/** A badge stands on the outer side of its disc: 1 is below, and −1 above. */
+const badgeSide = ({y}) => (y > 1 ? 1 : -1)
+
+/** Put the coordinates above a disc of this radius, and α below it. If a badge has `takenSide`, all go to the other. */
+function moveOutside([first, second, weight], radius, takenSide) {
+  const values = [first, second].filter(Boolean)
+  for (const line of values) line.size = 0.8 * line.size
+  const lines = [...values, weight].filter(Boolean)
+  const above = {"-1": [], 0: values, 1: lines}[takenSide]
+  const below = lines.slice(above.length)
+  stack(above.toReversed(), radius + 1, -1)
+  stack(below, radius + 2, 1)
+}
+
+/** Place lines one after the other, from a distance outwards. */
+function stack(lines, distance, side) {
+  for (const line of lines) {
+    line.y = side * (distance + line.size / 2)
+    distance += line.size
   }
-  if (weight) weight.y = radius + 2 + weight.size / 2
 }

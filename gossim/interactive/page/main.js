@@ -50,7 +50,8 @@ let shown = null // the last answer with a trace, its code, and the identity of 
 let notes = []
 let canContinue = false
 let beforeClick = null // while the run of a click is awaited, the clicks of the run that is shown
-let noticeTime = null // the time at which the notice about a click was given
+let aboutClick = null // the `time` of the last click, and a function that returns the `text` of its notice, or null
+let linkedCursor = null // the moment that the opened link names
 let isExtended = false // whether the run gets the longest real time
 
 const currentLesson = () => lessons.find(lesson => lesson.name === state.lesson)
@@ -103,11 +104,11 @@ function visit(lesson, question = 0) {
   enter(startOf(lesson, question))
 }
 
-/** Run a changed state from its start. */
-function change(changes) {
+/** Run a changed state, by default from its start. */
+function change(changes, cursor = fromStart()) {
   forgetClick()
   state = {...state, ...changes}
-  run(fromStart())
+  run(cursor)
 }
 
 function run(cursor, problems = []) {
@@ -120,13 +121,13 @@ function run(cursor, problems = []) {
   isExtended = Boolean(cursor.isExtended)
   updateLink(cursor)
   parts.reveal(state, startOf(lesson, state.question))
-  showPanels()
   const path = isExtended ? "more" : "run"
   let isFirst = true
   runner.run({lesson, requests, code: asked.code, mayPreview: cursor.time === 0 && !isExtended, path}, answers => {
     receive(answers, asked, isFirst && !cursor.follows ? cursor : continued(cursor), problems)
     isFirst = false
   })
+  showPanels()
 }
 
 /** Compute more of a run that has ended for lack of real time. */
@@ -140,7 +141,7 @@ function updateLink(cursor = stage.player.cursor) {
 }
 
 function onRest() {
-  if (!beforeClick && stage.player.position.time !== noticeTime) tellAboutClick(null)
+  if (!beforeClick && stage.player.position.time !== aboutClick.time) tellAboutClick(() => null)
   updateLink()
 }
 
@@ -221,6 +222,7 @@ function showPanels() {
   const obstacle = !runner.browser ? NO_ENGINE : lesson.definition ? null : NEEDS_TORCH
   const notice = obstacle ?? (state.code === runningCode() ? null : FROM_LINK)
   editor.showState({notice, canRun: !obstacle, isRunning: runningCode() !== null})
+  showAboutClick()
 }
 
 function onSwitch() {
@@ -284,15 +286,22 @@ function click(workers) {
   if (isTheTask && progress.prediction !== null) return change({clicks: wanted}) // later, it would have little effect
 
   const time = stage.clickTime
-  const {isPlaying, end} = stage.player
-  if (runner.isBusy && !beforeClick && !isShownRunAwaited()) return tellAboutClick(STILL_RUNNING)
-  if (time >= end) return tellAboutClick(canContinue ? PARTLY_COMPUTED : runner.isBusy ? STILL_RUNNING : OVER)
-  tellAboutClick(hasLater(state.clicks, workers, time) ? REPLACES_LATER : null, time)
+  if (reasonToIgnoreClick(time)) return tellAboutClick(() => reasonToIgnoreClick(time))
+  const notice = hasLater(state.clicks, workers, time) ? REPLACES_LATER : null
+  tellAboutClick(() => notice, time)
 
   beforeClick ??= {clicks: state.clicks, canContinue, isExtended, isShowable: progress.isShowable}
   stage.player.hold()
   state = {...state, clicks: afterClick(state.clicks, workers, time)}
-  run({time, isPlaying})
+  run({time, isPlaying: stage.player.isPlaying, isExtended})
+}
+
+/** Why a click at a time cannot be run now, or null. */
+function reasonToIgnoreClick(time) {
+  if (runner.isBusy && !beforeClick && !isShownRunAwaited()) return STILL_RUNNING
+  if (time < stage.player.end) return null
+  if (canContinue) return PARTLY_COMPUTED
+  return runner.isBusy ? STILL_RUNNING : OVER
 }
 
 /** Whether the answer that is awaited only continues the run that is shown. */
@@ -306,7 +315,7 @@ function refuseClick(reason) {
   progress.isShowable = beforeClick.isShowable
   beforeClick = null
   stage.player.release()
-  tellAboutClick(reason)
+  tellAboutClick(() => reason)
   updateLink()
   showPanels()
 }
@@ -314,19 +323,25 @@ function refuseClick(reason) {
 function forgetClick() {
   beforeClick = null
   stage.player.release(true)
-  tellAboutClick(null)
+  tellAboutClick(() => null)
 }
 
-/** Show a notice, or none. It stays until the cursor is left at another time. */
+/** Show what the function `text` returns, anew whenever the state changes, until the cursor is left at another time. */
 function tellAboutClick(text, time = stage.player.position.time) {
-  noticeTime = time
+  aboutClick = {text, time}
+  showAboutClick()
+}
+
+function showAboutClick() {
+  const text = aboutClick.text()
   byId("about-click").hidden = text === null
   setText(byId("about-click"), text ?? "")
 }
 
 function runCode(code) {
+  const isFromLink = code === state.code && code !== approvedCode
   approvedCode = code
-  change({code})
+  change({code}, isFromLink && linkedCursor ? linkedCursor : fromStart())
 }
 
 function useBuiltIn() {
@@ -337,6 +352,7 @@ function openLink() {
   const {state: linked, cursor, showsEverything, problems, ...display} = readLink(lessons)
   parts.isSwitchedOn = showsEverything
   approvedCode = null
+  linkedCursor = cursor
   enter(linked, cursor ?? fromStart(), problems, display)
 }
 

@@ -76,7 +76,8 @@ export class Player {
     if (!this.#replay?.trace.events.length) return
     this.isPlaying = false
     if (this.#deferred) return this.#defer(() => this.step(direction))
-    const count = Math.max(0, this.position.count + direction)
+    const isPastEvent = this.position.time > this.#replay.positionAfter(this.position.count).time
+    const count = direction < 0 && isPastEvent ? this.position.count : Math.max(0, this.position.count + direction)
     const hasEvent = count <= this.#replay.trace.events.length
     this.#move(hasEvent ? {...this.#replay.positionAfter(count), isStep: true} : this.position)
     this.onRest()

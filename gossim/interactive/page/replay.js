@@ -1,5 +1,7 @@
 // Look up the state of a run in its trace. A position is a time and the number of events that have happened.
 
+import {isDuring} from "./clicks.js"
+
 // The hues of the lowest and the highest value, as in #legend of style.css. Amber and red are left for waiting and for faults.
 const HUES = [195, 335]
 
@@ -29,6 +31,8 @@ export class Replay {
     this.activities = trace.start.map(() => [])
     trace.events.forEach((event, index) => this.#add(event, index + 1))
     for (const [worker, kind, from, until] of trace.activities) this.activities[worker].push({kind, from, until})
+    /** The links of the graph, and then the other pairs that are cut at some time. */
+    this.links = [...new Map([...trace.links, ...trace.cuts.map(cut => cut.link)].map(link => [link.join(), link])).values()]
     const starts = trace.start.map(state => state.x[0])
     const ends = [...trace.start.map(state => state.x), trace.optimum ?? [], ...(trace.own_optima ?? [])]
     this.startsApart = trace.dim === 1 && Math.min(...starts) < Math.max(...starts)
@@ -77,6 +81,20 @@ export class Replay {
   activityOf(node, time) {
     const intervals = this.activities[node]
     return intervals[countUpTo(intervals, time, interval => interval.from) - 1]
+  }
+
+  /** The links that are cut at a time. */
+  cutAt(time) {
+    return this.trace.cuts.filter(cut => isDuring(cut, time)).map(cut => cut.link)
+  }
+
+  /** The stopped `workers` and the cut `links` for which all workers of an all-reduce wait at a time. */
+  obstaclesAt(time) {
+    const kinds = this.activities.map((_, worker) => this.activityOf(worker, time)?.kind)
+    if (!this.trace.has_collective || kinds.includes("computing")) return {workers: [], links: []}
+    const stopped = [...kinds.keys()].filter(worker => kinds[worker] === "down")
+    const isBlocked = this.trace.blockages.some(blockage => isDuring(blockage, time))
+    return {workers: kinds.includes("sending") ? [] : stopped, links: isBlocked ? this.cutAt(time) : []}
   }
 
   /** The weight α of each worker, in flight, and lost. */

@@ -109,7 +109,7 @@ export class Stage {
     this.alphaBar.show(position)
     this.#seen = Math.max(this.#seen, position.time)
     this.charts.show({...position, seen: this.#seen})
-    showStory(this.#replay, isPlaying || !event ? 0 : position.count)
+    showStory(this.#replay, position, isPlaying || !event ? 0 : position.count, this.#state.clicks)
   }
 }
 

@@ -1,5 +1,6 @@
 // One event in words and numbers: who merges what, and how x and α change.
 
+import {isDuring} from "./clicks.js"
 import {byId, html} from "./dom.js"
 import {list, number, vector} from "./format.js"
 
@@ -7,23 +8,47 @@ const FEWEST_TERMS = 3
 const MOST_TERMS = 9
 const ROUNDING = 1e-9
 
-const HINTS = [
-  "Click a worker to slow it, again to stop it, and again to restart it. Click a link to cut it.",
-  "Dots are messages, a dotted ring means waiting, and the previous run is grey. Step shows one event.",
-]
+const WORKER_HINT = "Click a worker to slow it, again to stop it, and again to restart it."
+const KEY = "Dots are messages, a dotted ring means waiting, and the previous run is grey. Step shows one event."
 
 let shown = null
 
-/** Describe the event after which a run is paused, or show a hint if `count` is 0. */
-export function showStory(replay, count) {
-  if (shown?.replay === replay && shown.count === count) return
-  shown = {replay, count}
+/** Describe event number `count`, after which a run is paused, or show hints if it is 0. Say what holds the run up. */
+export function showStory(replay, position, count, clicks) {
+  const stall = stallText(replay, position)
+  const hints = count ? [] : [clickHint(replay, position.time, clicks), KEY]
+  const content = JSON.stringify([count, stall, hints])
+  if (shown?.replay === replay && shown.content === content) return
+  shown = {replay, content}
+
   const story = byId("story")
-  if (!count) return story.replaceChildren(...HINTS.map(hint => html("p", {class: "line"}, hint)))
+  const stallLines = stall ? [html("p", {class: "line stall"}, stall)] : []
+  if (!count) return story.replaceChildren(...stallLines, ...hints.map(hint => html("p", {class: "line"}, hint)))
   for (let most = MOST_TERMS; most >= FEWEST_TERMS; most--) {
-    story.replaceChildren(...paragraphs(replay, count, most))
+    story.replaceChildren(...stallLines, ...paragraphs(replay, count, most))
     if (story.scrollHeight <= story.clientHeight) break
   }
+}
+
+/** Offer only the clicks that work at a time. */
+function clickHint({trace}, time, clicks) {
+  const hints = [WORKER_HINT]
+  if (trace.links.some(link => link[1] < trace.workers)) hints.push("Click a link to cut it.")
+  if (clicks.some(click => click.kind === "cut" && isDuring(click, time))) hints.push("Click a cut link to repair it.")
+  return hints.join(" ")
+}
+
+function stallText(replay, {time, count}) {
+  const now = obstacles(replay, time)
+  if (now.length) return `All are waiting for ${list(now)}.`
+  const {events, end_s, is_complete} = replay.trace
+  const atEnd = is_complete && count === events.length ? obstacles(replay, end_s) : []
+  return atEnd.length ? `No event follows: all will wait for ${list(atEnd)}.` : null
+}
+
+function obstacles(replay, time) {
+  const {workers, links} = replay.obstaclesAt(time)
+  return [...workers.map(worker => `worker ${worker}`), ...links.map(link => `the link ${link.join("–")}`)]
 }
 
 /** `most` limits the terms in the formula of x. */
@@ -66,12 +91,13 @@ function deeds({trace}, node, change, received, given) {
 function valueLine({x, terms}, before, most) {
   if (!x.length || (!terms && x.every((value, index) => value === before.x[index]))) return null
   if (!terms?.length) return html("p", {class: "formula line"}, `x: ${vector(before.x)} → ${vector(x)}`)
-  const texts = terms.slice(0, most).map(({factor, x: value}, index) => {
+  const texts = terms.map(({factor, x: value}, index) => {
     const sign = factor < 0 ? "− " : index ? "+ " : ""
     const operand = value.length === 1 && value[0] < 0 ? `(${vector(value)})` : vector(value)
     return Math.abs(factor) === 1 ? sign + operand : `${sign}${number(Math.abs(factor))} × ${operand}`
   })
-  return html("p", {class: "formula line"}, `x ← ${texts.join(" ")}${terms.length > most ? " + …" : ""} = ${vector(x)}`)
+  const fitting = texts.length > most ? [...texts.slice(0, most - 1), "+ …", texts.at(-1)] : texts // a gradient is last
+  return html("p", {class: "formula line"}, `x ← ${fitting.join(" ")} = ${vector(x)}`)
 }
 
 function weightLine({alpha}, before, received, given) {

@@ -343,6 +343,15 @@ def test_code_in_a_link_runs_only_after_a_click_and_stays_text(page: Page) -> No
 
 
 @pytest.mark.slow
+def test_code_in_a_link_keeps_its_moment(page: Page) -> None:
+    page.open(f"lesson=push_sum&t=12&code={quote(STARTERS['gosgd_push'])}")
+    page.click("#run-code")
+    assert (page.text("#code-state"), page.text("#clock")) == ("Showing your code", "12.0 s")
+    page.click("#run-code")
+    assert page.text("#clock") == "0.0 s"
+
+
+@pytest.mark.slow
 def test_an_error_marks_its_line_and_an_endless_loop_can_be_stopped(page: Page) -> None:
     page.open("lesson=push_sum&question=3")
     page.click("#question-3")
@@ -426,7 +435,7 @@ def test_the_lab_runs_code_in_the_browser(browser: Any, tmp_path: Path) -> None:
         opened.page.on("request", lambda request: posted.append(request.post_data or ""))
         opened.open("lesson=scenario")
         opened.click("#toggle-editor")
-        opened.run_code(STARTERS["dpsgd"].replace("gossip(w.x)", "gossip(0.99 * w.x)"))
+        opened.run_code(STARTERS["dpsgd"].replace("w.x,", "0.99 * w.x,"))
         opened.assert_same_as_gossim_run(tmp_path / "edited")
         assert not any("gossip" in body for body in posted)
 
@@ -587,6 +596,24 @@ def test_the_workers_and_the_player_fit_the_first_screen_of_a_phone(browser: Any
         for part in ("#cluster", "#play", "#cursor"):
             sync_api.expect(opened.page.locator(part)).to_be_in_viewport(ratio=1)
         assert opened.page.locator("#tab-pair").bounding_box()["width"] >= 44
+
+
+def test_a_formula_wraps(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.page.set_viewport_size({"width": 1280, "height": 800})
+        opened.open("lesson=straggler&question=2&everything=1&t=10")
+        for _ in range(10):
+            opened.page.keyboard.press(".")
+            assert opened.text("#story .formula").count("×") == 4
+            assert opened.page.locator("#story").evaluate("it => it.scrollHeight <= it.clientHeight")
+
+
+def test_a_badge_covers_no_number_of_a_light_worker(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=push_sum&question=5&click=slow_7_0&t=40")
+        badge = opened.page.locator("#worker-7.small .badge").bounding_box()
+        for text in opened.page.locator("#worker-7 :is(.value, .weight):not(:empty)").all():
+            assert text.bounding_box()["y"] > badge["y"] + badge["height"]
 
 
 def test_the_labels_of_heavy_workers_cover_no_text_around_the_graph(browser: Any) -> None:

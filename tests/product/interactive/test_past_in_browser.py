@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import re
+import shutil
 from contextlib import closing
 from itertools import count
 from types import SimpleNamespace
@@ -13,7 +14,9 @@ import pytest
 
 import gossim
 from support.browser import CHROMIUM
-from support.playground_page import BUDGETS_S, Page, launched
+from support.playground import assert_same_probes
+from support.playground_page import BUDGETS_S, Page, download, launched
+from support.speed import LONGEST_S
 
 sync_api = pytest.importorskip("playwright.sync_api")
 
@@ -30,7 +33,8 @@ WATCH = """async delay => {
     let shown = null
     Player.prototype.load = function (replay, cursor) {
         const {count} = this.position
-        if (shown && this.position.time > 0 && pastOf(shown, count) !== pastOf(replay, count)) {
+        window.trace = replay.trace
+        if (shown && !window.restarts && this.position.time > 0 && pastOf(shown, count) !== pastOf(replay, count)) {
             violations.push(`one of the first ${count} events has changed`)
         }
         shown = replay
@@ -42,7 +46,8 @@ WATCH = """async delay => {
     let latest = 0
     const check = () => {
         const time = Number(cursor.value)
-        if (time < latest - 1e-6) violations.push(`the clock has gone back from ${latest} to ${time}`)
+        const hasGoneBack = time < latest - 1e-6 && !window.restarts
+        if (hasGoneBack) violations.push(`the clock has gone back from ${latest} to ${time}`)
         latest = time
     }
     new MutationObserver(check).observe(document.getElementById("clock"), {childList: true})
@@ -59,7 +64,10 @@ WATCH = """async delay => {
         return response
     }
 }"""
-"""Records changes of the shown events, steps back of the clock, and notices. It delays the server by milliseconds."""
+"""Records changes of the shown events, steps back of the clock, and notices. It delays the server by milliseconds.
+
+While `restarts` is set, the run may start anew.
+"""
 
 TOGGLE = """() => {
     const play = document.getElementById("play")
@@ -75,6 +83,8 @@ def browser():
 
 @pytest.fixture(scope="module")
 def lab():
+    if shutil.which("npm"):
+        download()
     with closing(gossim.lab("straggler")) as running:
         yield running
 
@@ -107,6 +117,39 @@ def clock_s(page):
     return float(page.page.input_value("#cursor"))
 
 
+def favourite_targets(page, draws):
+    """Draw a few workers and links, so that each gets several clicks."""
+    targets = page.page.locator("#graph [id^=worker-], #graph [id^=link-]").evaluate_all("all => all.map(it => it.id)")
+    workers = [name for name in targets if name.startswith("worker")]
+    return [*draws.sample(workers, 2), *draws.sample(targets, 2)]
+
+
+def restart(page, act):
+    """Do what starts the run anew, and return the new trace."""
+    page.page.evaluate("restarts = true")
+    act()
+    trace = page.page.evaluate("trace")
+    page.page.evaluate("restarts = false")
+    return trace
+
+
+def assert_cuts_are_drawn(page):
+    for click in clicks_of(page):
+        kind, link, from_s, *until_s = click.split("_")
+        if kind == "cut" and float(from_s) <= clock_s(page) < float(*until_s or ["inf"]):
+            assert page.page.get_attribute(f"#link-{link}", "aria-pressed") == "true"
+
+
+def assert_unchanged_code_gives_the_same(page, monkeypatch):
+    monkeypatch.setitem(BUDGETS_S, "run", LONGEST_S)
+    page.click("#toggle-editor")
+    built_in = restart(page, lambda: page.click("#reset-code"))
+    edited = restart(page, lambda: page.click("#run-code"))
+    assert page.text("#code-state") == "Showing your code"
+    assert page.page.is_hidden("#error")
+    assert_same_probes(edited, built_in)
+
+
 STATES = {
     "push": "lesson=push_sum&question=5&latency=0.2",
     "pull": "lesson=push_sum&question=5&arm=pull&latency=0.2",
@@ -118,18 +161,27 @@ STATES = {
 }
 
 
+@pytest.mark.skipif(shutil.which("npm") is None, reason="npm is not installed")
 @pytest.mark.sample("0-pull-0", "1-allreduce-300", "2-rounds-300")
 @pytest.mark.parametrize("delay_ms", [0, 300])
 @pytest.mark.parametrize("state", STATES)
 @pytest.mark.parametrize("seed", range(3))
-def test_random_actions_never_change_the_past(page, seed, state, delay_ms):
+def test_random_actions_never_change_the_past(page, seed, state, delay_ms, monkeypatch):
     draws = random.Random(f"{seed} {state}")
     watch(page, f"{STATES[state]}&everything=1", delay_ms)
-    targets = page.page.locator("#graph [id^=worker-], #graph [id^=link-]").evaluate_all("all => all.map(it => it.id)")
-    workers = [name for name in targets if name.startswith("worker")]
-    favourites = [*draws.sample(workers, 2), *draws.sample(targets, 2)]  # so that a target gets several clicks
+    arms = page.page.locator("#control-arm option").evaluate_all("all => all.map(it => it.value)")
+    favourites = favourite_targets(page, draws)
+    switch_at = draws.randrange(4, 12)
 
-    for _ in range(12):
+    for number in range(12):
+        if number == switch_at and arms:
+            arms.remove(page.page.input_value("#control-arm"))
+            paused_s = clock_s(page)
+            restart(page, lambda: page.choose("arm", draws.choice(arms)))
+            page.page.locator("#cursor").fill(f"{paused_s:g}")
+            assert_cuts_are_drawn(page)
+            favourites = favourite_targets(page, draws)
+
         before = clicks_of(page)
         actions = draws.choices(["toggle", "step", "step", "wait", "click"], k=3)
         if "click" in actions:  # only one, since further ones may undo it
@@ -152,6 +204,9 @@ def test_random_actions_never_change_the_past(page, seed, state, delay_ms):
         has_reason = has_reason or page.page.evaluate("reasons.splice(0).length > 0")
         assert "click" not in actions or has_reason or clicks_of(page) != before, (actions, page.page.url)
         assert page.page.evaluate("violations") == [], (actions, page.page.url)
+
+    if not state.startswith("own"):  # the browser's engine has no PyTorch
+        assert_unchanged_code_gives_the_same(page, monkeypatch)
 
 
 def test_a_step_without_a_next_event_stays_and_the_next_click_restarts_the_worker(page):
@@ -196,6 +251,47 @@ def test_a_click_at_the_end_of_a_partly_computed_run_points_to_more(page, monkey
     page.page.press("#cursor", "End")
     page.click("#worker-1")
     assert "Compute more of it" in page.text("#about-click")
+
+
+def test_the_notice_of_a_click_follows_the_run_and_a_click_keeps_its_length(page, monkeypatch):
+    monkeypatch.setattr("gossim.interactive.local_engine.time", SimpleNamespace(monotonic=count(1).__next__))
+    for kind, events in {"preview": 100, "run": 200, "more": 100_000}.items():
+        monkeypatch.setitem(BUDGETS_S, kind, events)
+    page.open("lesson=straggler&everything=1")
+    page.page.press("#cursor", "End")
+    page.click("#worker-1")
+    page.click("#more")
+    assert page.page.is_hidden("#about-click")
+
+    page.page.locator("#cursor").fill("1")
+    page.click("#worker-1")
+    assert clicks_of(page) == ["slow_1_1"]
+    assert page.page.get_attribute("#cursor", "max") == "60"
+
+
+def test_a_cut_that_freezes_an_allreduce_is_drawn_and_can_be_repaired(page):
+    page.open("lesson=straggler&question=3&arm=allreduce&click=cut_0-1_5&click=cut_2-6_0_3&t=30&everything=1")
+    assert page.page.locator(".link.cut").count() == 1
+    assert "All are waiting for the link 0–1." in page.text("#story")
+    assert "to cut it" not in page.text("#story")
+
+    page.click("#link-0-1")
+    assert "cut_0-1_5_30" in clicks_of(page)
+    press(page, "#forward")
+    assert clock_s(page) > 30
+    assert "waiting" not in page.text("#story")
+
+
+def test_a_line_says_for_whom_an_allreduce_waits_and_back_leads_to_the_last_event(page):
+    page.open("lesson=straggler&everything=1&click=stop_3_5&t=30")
+    page.click("#forward")
+    assert "All are waiting for worker 3." in page.text("#story")
+    page.click("#back")
+    assert page.text("#clock") == "4.1 s"
+    assert "all will wait for worker 3." in page.text("#story")
+    page.click("#back")
+    assert page.text("#clock") == "2.6 s"
+    assert "wait" not in page.text("#story")
 
 
 def test_the_address_keeps_the_view_and_the_grey_run(browser, page):
