@@ -29,6 +29,14 @@ class Plain(nn.Module):
         return hidden + self.inner(hidden).tanh()
 
 
+class MovesParameters(Plain):
+    """It does what `flatten_parameters` of an RNN does with cuDNN."""
+
+    def forward(self, x):
+        self.inner.weight.data = self.inner.weight.data.clone()
+        return super().forward(x)
+
+
 class Noisy(Plain):
     def middle(self, hidden):
         noise = torch.randn_like(hidden) if self.training else 0.0

@@ -39,7 +39,6 @@ class Graph:
     def _capture(self, compute: Callable[[], None]) -> None:
         # The graph gets its own cuBLAS workspace. Deleting another graph could free a shared one.
         torch._C._cuda_clearCublasWorkspaces()
-        torch.cuda.empty_cache()  # a capture cannot use cached memory, nor that of deleted graphs
 
         self.graph.capture_begin(capture_error_mode="thread_local")  # other threads may go on using CUDA
         try:

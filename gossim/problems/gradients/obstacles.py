@@ -42,6 +42,7 @@ def obstacle_to_capture(problem: SampledProblem, copy: Copy) -> str | None:
     copy.gradient(*arguments)  # a model may fill caches at its first call
 
     before = _State(problem, copy)
+    parameters = [parameter.detach() for parameter in copy.network.parameters()]  # these keep their memory alive
     with keyed_draws(copy.draws, batch.key):
         generators = _host_generators()
         try:
@@ -54,6 +55,9 @@ def obstacle_to_capture(problem: SampledProblem, copy: Copy) -> str | None:
         if _host_generators() != generators:
             return "it draws random numbers on the CPU"
 
+    # A replay would write to the memory that a parameter has left.
+    if storage_ids(parameters) != storage_ids(list(copy.network.parameters())):
+        return "it moves its parameters, as `flatten_parameters` does"
     return before.describe_change(_State(problem, copy), observer)
 
 

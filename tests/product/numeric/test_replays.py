@@ -45,6 +45,7 @@ OBSTACLES = {
     "quiet upload": ({"model": networks.UploadsWithoutWaiting}, "copies a tensor"),
     "layer drop": ({"model": networks.DropsLayers}, "draws random numbers on the CPU"),
     "mixup": ({"model": networks.Plain, "step": networks.mixup_step}, "draws random numbers on the CPU"),
+    "move": ({"model": networks.MovesParameters}, "moves its parameters"),
     "failure": ({"model": networks.FailsInACapture}, "its capture failed"),
     "failure after cudnn": ({"model": networks.ConvolvesAndFailsInACapture}, "its capture failed"),
     "difference": ({"model": networks.DiffersInACapture}, "a replay gives another gradient"),
@@ -117,7 +118,12 @@ def test_a_replay_has_the_bits_of_an_ordinary_pass(model, replays):
 
 
 @pytest.mark.sample(
-    "stand-in-branch", "stand-in-quiet upload", "stand-in-layer drop", "stand-in-failure", "stand-in-difference"
+    "stand-in-branch",
+    "stand-in-quiet upload",
+    "stand-in-layer drop",
+    "stand-in-move",
+    "stand-in-failure",
+    "stand-in-difference",
 )
 @pytest.mark.parametrize("model", OBSTACLES)
 def test_an_obstacle_is_named_once_and_changes_no_number(model, replays, capsys, caplog):
