@@ -326,7 +326,7 @@ function forgetClick() {
   tellAboutClick(() => null)
 }
 
-/** Show what the function `text` returns, anew whenever the state changes, until the cursor is left at another time. */
+/** Show what the function `text` returns, again whenever the state changes, until the cursor is left at another time. */
 function tellAboutClick(text, time = stage.player.position.time) {
   aboutClick = {text, time}
   showAboutClick()

@@ -66,7 +66,7 @@ WATCH = """async delay => {
 }"""
 """Records changes of the shown events, steps back of the clock, and notices. It delays the server by milliseconds.
 
-While `restarts` is set, the run may start anew.
+While `restarts` is set, the run may start again.
 """
 
 TOGGLE = """() => {
@@ -125,7 +125,7 @@ def favourite_targets(page, draws):
 
 
 def restart(page, act):
-    """Do what starts the run anew, and return the new trace."""
+    """Do what starts the run again, and return the new trace."""
     page.page.evaluate("restarts = true")
     act()
     trace = page.page.evaluate("trace")
