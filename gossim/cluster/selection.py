@@ -27,8 +27,7 @@ class Chosen(Frozen):
     Attributes:
         workers: The indices of the workers, such as `[6, 7]`; −1 is the last.
         fraction: The fraction of the workers to select at random. Without this key and without `workers`, most rules
-            apply to all workers. However, you must give one of the two keys for `persistent`, `temporary`, `crash` and
-            any `byzantine` rule.
+            apply to all workers. `persistent`, `temporary`, `crash` and any `byzantine` rule need one of the two.
     """
 
     workers: Annotated[tuple[SignedIndex, ...], AS_TUPLE] | None = None

@@ -123,7 +123,7 @@ def tested_scores(one, other, level):
 
 
 def rounding(times_s, every_s):
-    """Return the mean logarithm of the times at the least and at the most, before the probes have rounded them up."""
+    """Return the lowest and the highest mean logarithm of the times, before the probes have rounded them up."""
     tied = max(((time_s <= times_s) & (times_s < time_s + every_s / 2)).mean() for time_s in times_s)
     share = max(0.5, tied)
     return [np.log(times_s - part * np.minimum(every_s, times_s)).mean() for part in (share, 1 - share)]

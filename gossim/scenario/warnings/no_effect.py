@@ -122,7 +122,7 @@ def idle_detector(scenario: Compared) -> Iterator[Violation]:
 
 
 def gossip_timeout_s(arm: Arm) -> float | None:
-    """Return the `timeout_s` of a built-in algorithm that waits only in rounds of gossip, where it is no deadline."""
+    """Return the `timeout_s` of a built-in algorithm that waits only in rounds of gossip."""
     algorithm = arm.algorithm
     timeout_s: float | None = getattr(algorithm, "timeout_s", None)
     if timeout_s is None or arm.workers == 1 or not is_built_in(type(algorithm)):
