@@ -12,7 +12,7 @@ from ..problems.threads import one_thread
 def thread_context(problem: Problem) -> AbstractContextManager[None]:
     """Return a context that uses all of PyTorch's threads if the problem has large operations, and one otherwise.
 
-    For small operations, a second thread costs more than it gains (benchmarks/README.md). On one thread, the
+    For small operations, a second thread costs more than it gains (docs/findings/performance.md). On one thread, the
     rounding of a sum does not depend on the number of cores.
     """
     return nullcontext() if problem.large_operations else one_thread()

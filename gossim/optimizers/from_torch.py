@@ -98,7 +98,7 @@ class TorchOptimizer(Optimizer):
         program = self.program
         age = self.steps - self.reset_at_step - 1
         if self.interval is None:
-            scale *= self.settings.schedule.at(at, self.clock.now_s)
+            scale *= self._factor(at)
         groups = [group | {"lr": scale * group["lr"]} for group in self.history.at(int(at)).hyperparameters]
         inputs = StepInputs(self.settings, self.shapes, groups, self.history.at(age).scalars)
         numbers = age, int(at), scale, self.settings.learning_rate

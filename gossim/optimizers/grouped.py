@@ -119,6 +119,9 @@ class GroupedOptimizer(Optimizer):
             part.reset_at_step = self.reset_at_step
             part._step(gradient, scale, at)
             steps.append(self.writes.by_row)
+            if part.settings.schedule is self.settings.schedule:
+                self.last_factor = part.last_factor
+                self.highest_factor = part.highest_factor
         for row in (*self.scratch, *self.state):
             self._write_state(row, [step.get(row) for step in steps])
         # Never compared like the state, because whether the rates are equal may differ between lanes.

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 import gossim
-from gossim.analysis.answer import answer_text
+from support.sweeps import answer_text
 
 DIGITS = {"model": "logistic", "data": "digits", "batch_size": 8}
 

@@ -379,7 +379,7 @@ def test_a_late_answer_is_still_merged() -> None:
 
 
 def test_messages_not_completely_sent_before_a_crash_are_lost() -> None:
-    """A push takes 1 s to leave, and the sender is down at 0.35 s: three pushes queue, and none arrives."""
+    """A push takes 1 s to leave, and the sender is down at 0.35 s. Of three pushes, queued ones have never left."""
     common = {
         "algorithm": {"name": "gosgd_push", "push_probability": 1.0},
         "workers": 2,
@@ -390,7 +390,7 @@ def test_messages_not_completely_sent_before_a_crash_are_lost() -> None:
         network = {"latency_s": 0.0, "bandwidth_bytes_per_s": 800.0, "sharing": sharing}
         world = world_of(only_arm(**common, network=network, faults=[crash(0, 0.35)]))
         steps_of(world)
-        assert (world.network.messages_sent, world.network.messages_lost) == ((1, 1) if sharing == "fifo" else (3, 3))
+        assert (world.network.messages_sent, world.network.messages_lost) == ((3, 3) if sharing == "none" else (1, 1))
         assert world.network.bytes_sent == 800 * (0.25 + 0.15 + 0.05 if sharing == "none" else 0.25)
         assert world.network.alpha_lost == 0.5
 

@@ -106,7 +106,7 @@ def test_the_steps_of_whole_rounds_end_with_the_last_mean_on_the_server(count, l
     assert [probe.is_last for probe in stats] == [False] * (len(stats) - 1) + [True]
     assert torch.equal(rows[-1][-1], trajectory(only_arm(**sections, until={"time_s": end_s}))[2][-1][-1])
     within = trajectory(only_arm(**sections, until={"gradient_steps": steps - count}))[1][-1]
-    assert (within.time_s, within.gradient_steps) == (end_s - latency_s - 1, steps - count)
+    assert (within.time_s, within.gradient_steps) == (end_s - 1, steps - count)  # with the upload of the short round
 
 
 def test_a_round_costs_a_download_and_an_upload_and_waits_only_for_its_clients():

@@ -23,7 +23,7 @@ def test_keyed_numbers_have_the_statistics_of_random_numbers() -> None:
     assert np.abs(correlations).max() < 6 / math.sqrt(500)
     gaussian = normals(keys(workers, steps), 500).numpy()
     assert scipy.stats.kstest(gaussian.ravel(), "norm").pvalue > 1e-6
-    again = normals(keys(np.flip(workers), np.flip(steps)), 500).flip(0).numpy()
+    again = normals(keys(workers[::-1].copy(), steps[::-1].copy()), 500).flip(0).numpy()
     assert np.array_equal(gaussian, again)
 
 

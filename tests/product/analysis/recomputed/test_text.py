@@ -280,11 +280,14 @@ def test_the_answer_in_a_notebook(stored, results):
 
 
 def test_the_screen(stored, results):
-    """The terminal has the leading columns of the same tables."""
+    """The terminal has the leading columns of the same tables. It may omit the own models, to show the accuracy."""
     lines = str(results).splitlines()
     for (headings, *rows), start in zip(tables_in(results._repr_html_()), table_starts(lines), strict=True):
         last_lines = re.split(r"\s{2,}", lines[start])
-        assert all(heading.endswith(last) for heading, last in zip(headings, last_lines, strict=False))
+        if "own models" in headings and "models" not in last_lines:
+            omitted = headings.index("own models")
+            headings, *rows = ([*row[:omitted], *row[omitted + 1 :]] for row in (headings, *rows))
+        assert all(heading.endswith(last) for heading, last in zip(headings, last_lines, strict=False)), (headings, last_lines)
         for row, line in zip(rows, lines[start + 1 :], strict=False):
             cells = re.split(r"\s{2,}", line)
             assert len(cells) > 4

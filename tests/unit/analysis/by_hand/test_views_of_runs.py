@@ -35,7 +35,7 @@ def test_a_view_shows_the_target_then_the_loss_then_the_error():
 @pytest.mark.parametrize(
     ("view", "sections", "rule"),
     [
-        (View(x="rounds"), [TRAINING], "must be one of time, steps, samples, bytes"),
+        (View(x="rounds"), [TRAINING], "must be one of time, steps, samples, epochs, bytes"),
         (View(columns=3), [TRAINING], "must be 1 or 2"),
         (View("test_los"), [TRAINING], "did you mean 'test_loss'"),
         (View("idle_share"), [TRAINING], "cannot be drawn as a curve"),
