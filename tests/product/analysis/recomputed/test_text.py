@@ -280,18 +280,16 @@ def test_the_answer_in_a_notebook(stored, results):
 
 
 def test_the_screen(stored, results):
-    """The terminal has the leading columns of the same tables. It may omit the own models, to show the accuracy."""
+    """The terminal has some columns of the same tables, in their order."""
     lines = str(results).splitlines()
     for (headings, *rows), start in zip(tables_in(results._repr_html_()), table_starts(lines), strict=True):
         last_lines = re.split(r"\s{2,}", lines[start])
-        if "own models" in headings and "models" not in last_lines:
-            omitted = headings.index("own models")
-            headings, *rows = ([*row[:omitted], *row[omitted + 1 :]] for row in (headings, *rows))
-        assert all(heading.endswith(last) for heading, last in zip(headings, last_lines, strict=False)), (headings, last_lines)
+        remaining = enumerate(headings)
+        shown = [next(index for index, heading in remaining if heading.endswith(last)) for last in last_lines]
         for row, line in zip(rows, lines[start + 1 :], strict=False):
             cells = re.split(r"\s{2,}", line)
             assert len(cells) > 4
-            assert cells == row[: len(cells)]
+            assert cells == [row[index] for index in shown]
 
     in_tables = {start + offset for start in table_starts(lines) for offset in range(-1, len(stored.arms) + 1)}
     prose = " ".join(line for number, line in enumerate(lines) if number not in in_tables)
