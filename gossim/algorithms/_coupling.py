@@ -58,7 +58,7 @@ def ends_at_equal_steps(algorithm: Coupled, settings: Settings) -> bool:
     if not algorithm.joins_every_round or has_own_periods(algorithm):
         return False
     drops_late = any(group.drops_late for group in stated_groups(algorithm._calls(settings), settings))
-    return not drops_late and shares_rounds(algorithm, settings)
+    return not drops_late and (settings.workers == 1 or shares_rounds(algorithm, settings))
 
 
 def has_own_periods(algorithm: Coupled) -> bool:

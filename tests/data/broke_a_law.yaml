@@ -242,3 +242,20 @@ late_groups_foresee_a_crash:
     network: {}
     probe: {every_s: 2, recovery: false}
     arms: {arm: {algorithm: {name: moshpit, group_size: 2, timeout_s: 0.25}}}
+
+a_single_worker_lost_a_minibatch_in_a_switch:
+  law: cut
+  scenario: {<<: *plain, workers: 1, network: {}, arms: {arm: {algorithm: {name: gossipgrad}}}}
+
+a_returned_worker_joined_a_mean_only_if_it_arrived_before_the_last:
+  law: renumber
+  scenario:
+    <<: *plain
+    seed: 264519
+    workers: 3
+    until: {time_s: 4.0}
+    compute: {time_s: 0.125, stragglers: [{workers: [0], factor: 3.7}]}
+    network: {}
+    faults: [{name: crash, workers: [0], at_s: 0.5, back_after_s: 1.0e-09, parameters: kept}]
+    heartbeat_timeout_s: 0.3
+    arms: {arm: {algorithm: {name: "support.drawn_parts:Twice", timeout_s: 0.2}}}
