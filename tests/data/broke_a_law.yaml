@@ -259,3 +259,8 @@ a_returned_worker_joined_a_mean_only_if_it_arrived_before_the_last:
     faults: [{name: crash, workers: [0], at_s: 0.5, back_after_s: 1.0e-09, parameters: kept}]
     heartbeat_timeout_s: 0.3
     arms: {arm: {algorithm: {name: "support.drawn_parts:Twice", timeout_s: 0.2}}}
+
+nodes_consist_of_neighbouring_numbers:
+  law: renumber
+  exception: the algorithm arranges the workers by their numbers
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: allreduce, collective: {name: nccl, workers_per_node: 2}}}}}
