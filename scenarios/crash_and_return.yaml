@@ -23,6 +23,7 @@ network:
 faults:
   - {name: crash, workers: [2], at_s: 5, back_after_s: 15, parameters: kept}
   - {name: crash, workers: [6], at_s: 10}
+regroup_s: 0
 probe: {every_s: 1.0}
 arms:
   back_with_its_own: {algorithm: {name: gosgd_push, push_probability: 1}}
