@@ -66,6 +66,22 @@ def test_a_worker_that_misses_means_by_a_timeout_gets_the_shared_state():
     assert probes.loc[probes["time_s"] > 30, "consensus_distance"].min() == 0
 
 
+@pytest.mark.parametrize("name", ["gossip_pga", "slowmo"])
+@pytest.mark.parametrize("timeout_s", [0.7, 5])
+def test_a_worker_that_returns_during_an_all_reduce_stays_in_the_round_of_the_others(name, timeout_s):
+    """If the worker were one mean ahead, it would close every round alone."""
+    algorithm = {"name": name, "period": 2, "timeout_s": timeout_s}
+    outage = [BLINK[0] | {"at_s": 3.5, "back_after_s": 0.5}]
+    sections = {"workers": 4, "topology": "ring", "network": {"latency_s": 0.5}, "until": {"time_s": 60}}
+    probe = {"every_s": 0.5, "recovery": False}
+    results = run(algorithm, faults=outage, heartbeat_timeout_s=0.2, probe=probe, **sections)
+
+    probes = results.probes
+    assert probes.loc[probes["time_s"] > 45, "consensus_distance"].min() < 1e-12
+    steps = results.workers.tail(4)["steps"]
+    assert steps.max() - steps.min() <= 1
+
+
 @pytest.mark.parametrize(("bytes_per_s", "delay_s"), [(600, 0), (120, 0.5)])
 def test_the_transfer_overlaps_with_the_round(bytes_per_s, delay_s):
     """The worker returns 4.5 s before the others end their steps. With the all-reduce, 9.5 s pass at 120 B/s."""
