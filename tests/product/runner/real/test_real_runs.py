@@ -101,6 +101,12 @@ def test_a_simulation_replays_the_times_of_a_real_run(tmp_path):
             gossim.run(other, **options)
 
 
+@pytest.mark.system
+def test_gradients_that_are_under_way_at_the_limit_are_no_deadlock():
+    settings = scenario(**QUICK | {"compute": {"time_s": 0.4}}, workers=2, until={"time_s": 0.6})
+    assert gossim.run(settings, real=True).probes["time_s"].iloc[-1] == 0.6
+
+
 def signalling(number, whom=lambda: multiprocessing.active_children()[0].pid):
     """A progress that sends one signal when some probes are there."""
     left = [number]
