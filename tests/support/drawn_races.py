@@ -292,7 +292,8 @@ class Answer:
         if np.median(times_s) < math.inf:
             assert_shown("median time", re.match(rf"{arm} +{NUMBER} s", row)[1], np.median(times_s))
         if 0 < np.isfinite(times_s).sum() < len(times_s):
-            assert f"{np.isfinite(times_s).sum()}/{len(times_s)}" in row, (row, times_s)
+            counted = np.isinf(times_s) if "missed" in row else np.isfinite(times_s)
+            assert f"{counted.sum()}/{len(times_s)}" in row, (row, times_s)
             self.checked["missed seeds"] += 1
 
         if np.isfinite([times_s, base_s]).all():
