@@ -142,7 +142,6 @@ def test_any_search_chooses_the_same(examples: int, pretend) -> None:
     [
         {"target": {"test_accuracy": 0.3}},
         {"target": {"test_loss": 2.1}, "arms": {"push": PUSH, "sync": {"algorithm": {"name": "allreduce"}}}},
-        {"target": {"test_loss": 0.01}, "problem": DIGITS | {"data": {"name": "digits"}}},
         {"target": {"worst_share_loss": 2.1}, "probe": {"every_s": 0.25, "own_models": True, "layers": True}},
         {"target": {"train_loss": 2.1}, "workers": 1},
         {"target": {"train_loss": 2.1}, "faults": [{"name": "failures", "mean_time_to_failure_s": 2, "repair_s": 1}]},
@@ -151,6 +150,12 @@ def test_any_search_chooses_the_same(examples: int, pretend) -> None:
 def test_searches_with_data_choose_the_same(changes: dict[str, Any]) -> None:
     over = {RATE: [0.03, 0.3, 1.0], "problem.batch_size": [4, 8]}
     assert "pruned" in statuses(DATA | {"problem": DIGITS} | changes, over)
+
+
+@pytest.mark.slow
+def test_pruned_trials_are_completed_if_the_final_seeds_miss_the_target() -> None:
+    data = DATA | {"target": {"test_loss": 0.01}, "problem": DIGITS | {"data": {"name": "digits"}}}
+    assert set(statuses(data, {RATE: [0.03, 0.3, 1.0], "problem.batch_size": [4, 8]})) == {"complete"}
 
 
 @pytest.mark.slow
