@@ -368,8 +368,8 @@
       shows: [plane, measure, cluster]
       answer: >-
         The workers spread out, but their mean does not get worse. The gradient of a quadratic is linear, so the mean of
-        the gradients is the gradient at the mean. Both losses fall from 22 to a floor of noise, where each varies more
-        than tenfold, so their last values differ by chance. On this problem, one average at the end is enough.
+        the gradients is the gradient at the mean. Both losses fall from 22 to a floor of noise, where they differ by
+        chance. On this problem, one average at the end is enough.
     - text: >-
         Now each worker has different data, and thus its own optimum (+). The bowl of worker 7 is steeper. What does
         p = 0 do to the loss of the mean?

@@ -297,7 +297,7 @@ class TestSGD:
             losses = question_run("sgd", 1, changed)["probes"]["test_loss"]
             assert losses[0] == pytest.approx(22)
             assert 10 * min(losses[40:]) < max(losses[40:]) < 0.1
-        says("sgd", 1, "It falls about as far", "fall from 22", "more than tenfold")
+        says("sgd", 1, "It falls about as far", "fall from 22", "they differ by chance")
 
     def test_on_different_data_the_mean_of_the_optima_is_wrong(self) -> None:
         _, optima, loss = different_data()

@@ -121,7 +121,8 @@ def favourite_targets(page, draws):
     """Draw a few workers and links, so that each gets several clicks."""
     targets = page.page.locator("#graph [id^=worker-], #graph [id^=link-]").evaluate_all("all => all.map(it => it.id)")
     workers = [name for name in targets if name.startswith("worker")]
-    return [*draws.sample(workers, 2), *draws.sample(targets, 2)]
+    count = min(2, len(workers))  # an arm can have a single worker
+    return [*draws.sample(workers, count), *draws.sample(targets, count)]
 
 
 def restart(page, act):
