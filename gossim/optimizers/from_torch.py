@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+from fractions import Fraction
 from typing import Annotated, Any, NamedTuple
 
 from ..base.errors import InputError
 from ..base.validation.fields import AS_TUPLE
 from ..program import Program
-from .base import Optimizer, OptimizerSettings, SimulatedClock
+from .base import Optimizer, OptimizerSettings, SimulatedClock, common_factor
 from .copied import history_of, template_of
 from .groups import Shapes
 from .schedules import Scheduler
@@ -94,11 +95,19 @@ class TorchOptimizer(Optimizer):
     def has_state(self) -> bool:
         return self.steps > self.reset_at_step
 
+    def _scheduler_factor(self, at: float, interval: Fraction | int) -> float:
+        """Return the factor of the optimizer's own scheduler, which its hyperparameters already include."""
+        history = history_of(self.settings.name, 1.0, interval)
+        groups = zip(history.at(int(at)).hyperparameters, history.template.rates, strict=True)
+        return common_factor([group["lr"] / rate for group, rate in groups if rate])
+
     def _step(self, gradient: int, scale: float, at: float) -> None:
         program = self.program
         age = self.steps - self.reset_at_step - 1
         if self.interval is None:
             scale *= self._factor(at)
+        else:
+            self._recent_factors.add(self._scheduler_factor(at, self.interval))
         groups = [group | {"lr": scale * group["lr"]} for group in self.history.at(int(at)).hyperparameters]
         inputs = StepInputs(self.settings, self.shapes, groups, self.history.at(age).scalars)
         numbers = age, int(at), scale, self.settings.learning_rate

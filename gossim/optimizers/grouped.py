@@ -10,7 +10,7 @@ from ..base.errors import InputError
 from ..base.formatting import join_truncated
 from ..program import Apply, Combine, NoProgram, Program
 from ..program.piecewise import UNCHANGED, Piece, Piecewise, WeightedSum
-from .base import Optimizer, OptimizerSettings, SimulatedClock
+from .base import Optimizer, OptimizerSettings, SimulatedClock, common_factor
 from .groups import Shapes, group_numbers
 
 
@@ -126,6 +126,9 @@ class GroupedOptimizer(Optimizer):
             self._write_state(row, [step.get(row) for step in steps])
         # Never compared like the state, because whether the rates are equal may differ between lanes.
         self._write_pieces(self.parameters, [step[self.parameters] for step in steps])
+
+    def take_mean_factor(self) -> float:
+        return common_factor([part.take_mean_factor() for part in self.parts])
 
     def _write_state(self, row: int, ops: Sequence[Combine | Apply | None]) -> None:
         first = ops[0]
