@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import math
-from functools import partial
 from typing import TYPE_CHECKING, Literal
 
 from pydantic import model_validator
@@ -11,16 +9,14 @@ from pydantic import model_validator
 from ...base.validation.fields import Count
 from ...base.validation.violations import broken_at
 from ..task import Task
-from ._base import ModelSpec, channels_last
+from ._base import channels_last
+from ._normalized import NormalizedModel
 
 if TYPE_CHECKING:
     from torch import nn
 
-GROUPS = 8
-"""Default number of groups of GroupNorm."""
 
-
-class ResNet(ModelSpec):
+class ResNet(NormalizedModel):
     """The CIFAR-style ResNet of He et al. (arXiv:1512.03385, section 4.2), with `depth` = 6n + 2, such as 8 or 20.
 
     The model starts with a 3 × 3 convolution, and ends with global average pooling and a linear layer. In between are
@@ -33,8 +29,10 @@ class ResNet(ModelSpec):
     Attributes:
         depth: The number of layers, 6n + 2 for n blocks per stage: 8, 14, 20, and so on.
         width: The number of channels in the first stage. Each further stage doubles it.
-        norm: The normalization layers: `group` for GroupNorm, or `batch` for BatchNorm.
-        groups: The number of groups of GroupNorm. By default, it is the largest of 8, 4, 2 and 1 that divides `width`.
+        norm: The normalization layers: `group` for GroupNorm, `batch` for BatchNorm, or `evonorm` for EvoNorm-S0.
+            EvoNorm replaces a normalization together with its ReLU. Before a sum, it only scales and shifts.
+        groups: The number of groups of channels. By default, it is the largest power of two that divides `width`, up to
+            8 for GroupNorm and 32 for EvoNorm.
         shortcut: How a skip connection doubles the number of channels. `padding` appends zeros. `projection` uses a 1 ×
             1 convolution and a normalization layer.
         init: How the convolutions are initialized. The value `torch` keeps PyTorch's default. The value `he` draws the
@@ -44,27 +42,18 @@ class ResNet(ModelSpec):
     name: Literal["resnet"] = "resnet"
     depth: Count = 8
     width: Count = 16
-    norm: Literal["group", "batch"] = "group"
+    norm: Literal["group", "batch", "evonorm"] = "group"
     groups: Count | None = None
     shortcut: Literal["padding", "projection"] = "padding"
     init: Literal["torch", "he"] = "torch"
 
     @model_validator(mode="after")
-    def _depth_and_groups(self) -> ResNet:
+    def _check_depth(self) -> ResNet:
         if self.depth < 8 or self.depth % 6 != 2:
             raise broken_at(
                 ("depth",), self.depth, "must be 8, 14, 20, …: 6n + 2, for three stages of n two-layer blocks"
             )
-        if self.norm == "batch" and self.groups is not None:
-            raise broken_at(("groups",), self.groups, "applies only to norm: group; remove it")
-        if self.norm == "group" and self.width % self._groups:
-            rule = f"groups must divide width, but they are {self._groups} and {self.width}"
-            raise broken_at(("groups",), self.groups, rule)
         return self
-
-    @property
-    def _groups(self) -> int:
-        return self.groups or math.gcd(GROUPS, self.width)
 
     def unfit(self, shape: tuple[int, ...], task: Task) -> str | None:
         if len(shape) == 3:
@@ -78,6 +67,8 @@ class ResNet(ModelSpec):
         stages = [(2 * blocks - (stage > 0), w * 2**stage) for stage in range(3)]
         filters = sum(9 * count * out * out for count, out in stages) + 9 * (w * 2 * w + 2 * w * 4 * w)
         norms = 2 * w + 2 * blocks * 2 * (w + 2 * w + 4 * w)
+        if self.norm == "evonorm":  # each layer with an activation has a further vector
+            norms += w + blocks * (w + 2 * w + 4 * w)
         projections = (w + 2) * 2 * w + (2 * w + 2) * 4 * w if self.shortcut == "projection" else 0
         return 9 * shape[0] * w + filters + norms + projections + (4 * w + 1) * classes
 
@@ -90,7 +81,7 @@ class ResNet(ModelSpec):
 
         from ..networks.residual import ResidualNetwork
 
-        norm = nn.BatchNorm2d if self.norm == "batch" else partial(nn.GroupNorm, self._groups)
+        norm = self._normalization()
         blocks = (self.depth - 2) // 6
         network = ResidualNetwork(shape[0], classes, blocks, self.width, norm, self.shortcut == "projection")
         for layer in network.modules():

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-
 import torch
 from torch import nn
 from torch.nn import functional
 
-Norm = Callable[[int], nn.Module]
-"""Creates a normalization layer for a given number of channels."""
+from .normalization import Normalization
 
 
 class ResidualBlock(nn.Module):
@@ -20,20 +17,22 @@ class ResidualBlock(nn.Module):
     is a 1 × 1 convolution and a normalization layer instead, their option B.
     """
 
-    def __init__(self, channels: int, out: int, stride: int, norm: Norm, projection: bool = False):
+    def __init__(self, channels: int, out: int, stride: int, norm: Normalization, projection: bool = False):
         super().__init__()
         self.added = out - channels
         self.stride = stride
         self.conv_1 = nn.Conv2d(channels, out, 3, stride, padding=1, bias=False)
         self.conv_2 = nn.Conv2d(out, out, 3, padding=1, bias=False)
-        self.norm_1 = norm(out)
-        self.norm_2 = norm(out)
+        self.norm_1 = norm.before_activation(out)
+        self.norm_2 = norm.without_activation(out)
+        self.activation = norm.activation()
         self.projects = projection and self.added > 0
         if self.projects:
-            self.shortcut = nn.Sequential(nn.Conv2d(channels, out, 1, stride, bias=False), norm(out))
+            pointwise = nn.Conv2d(channels, out, 1, stride, bias=False)
+            self.shortcut = nn.Sequential(pointwise, norm.without_activation(out))
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
-        inner = self.norm_2(self.conv_2(torch.relu(self.norm_1(self.conv_1(x)))))
+        inner = self.norm_2(self.conv_2(self.activation(self.norm_1(self.conv_1(x)))))
         if self.projects:
             x = self.shortcut(x)
         elif self.added:
@@ -44,10 +43,13 @@ class ResidualBlock(nn.Module):
 class ResidualNetwork(nn.Module):
     """Maps images `(batch, channels, height, width)` to `(batch, outputs)`, in three stages of `blocks` blocks."""
 
-    def __init__(self, channels: int, outputs: int, blocks: int, width: int, norm: Norm, projection: bool = False):
+    def __init__(
+        self, channels: int, outputs: int, blocks: int, width: int, norm: Normalization, projection: bool = False
+    ):
         super().__init__()
         self.conv = nn.Conv2d(channels, width, 3, padding=1, bias=False)
-        self.norm = norm(width)
+        self.norm = norm.before_activation(width)
+        self.activation = norm.activation()
         layers: list[nn.Module] = []
         before = width
         for stage in range(3):
@@ -59,6 +61,6 @@ class ResidualNetwork(nn.Module):
         self.head = nn.Linear(before, outputs)
 
     def forward(self, x: torch.Tensor) -> torch.Tensor:
-        x = self.blocks(torch.relu(self.norm(self.conv(x))))
+        x = self.blocks(self.activation(self.norm(self.conv(x))))
         out: torch.Tensor = self.head(x.mean(dim=(2, 3)))
         return out
