@@ -29,7 +29,8 @@ def animation_page(results: RunData, arms: Sequence[str] | None = None) -> str:
     Raises:
         InputError: If the run has no arm with one of these names.
     """
-    from ..analysis.measures.some_arms import SomeArms, chosen_arms
+    from ..analysis.measures.some_arms import SomeArms
+    from ..scenario.arm_choice import chosen_arms
     from ..scenario.sources import reject_as_results
     from . import page  # imports matplotlib and plotly, which load slowly
 

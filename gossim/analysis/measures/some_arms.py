@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Self
 
 import pandas as pd
 
-from ...base.errors import InputError, did_you_mean
 from ...scenario.scenario import Scenario
 from ...tables.columns import TABLES
 from ...tables.run_data import Origin, RunData
@@ -54,36 +53,6 @@ class SomeArms(RunData):
             metric=results.metric,
             whole=results,
         )
-
-
-def chosen_arms(asked: Iterable[str], arms: Iterable[str]) -> list[str]:
-    """Parse arm names. Each string in `asked` is one name or a comma-separated list of names.
-
-    The names themselves may contain commas.
-
-    Raises:
-        InputError: If a name is not in `arms`.
-    """
-    known = list(arms)
-    chosen: list[str] = []
-    for text in asked:
-        names = _match_names(text.split(","), known)
-        if names is None:
-            unknown = next((part.strip() for part in text.split(",") if part.strip() not in known), text)
-            raise InputError(f"--arms {text}: there is no arm '{unknown}'{did_you_mean(unknown, known)}")
-        chosen += names
-    return list(dict.fromkeys(chosen))
-
-
-def _match_names(parts: list[str], known: list[str]) -> list[str] | None:
-    """Rejoin comma-separated parts into known names, trying the longest first. Returns None if that is impossible."""
-    if not parts:
-        return []
-    for count in range(len(parts), 0, -1):
-        name = ",".join(parts[:count]).strip()
-        if name in known and (rest := _match_names(parts[count:], known)) is not None:
-            return [name, *rest]
-    return None
 
 
 def combine_runs(runs: Mapping[str, RunData]) -> RunData:

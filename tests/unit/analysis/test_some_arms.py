@@ -9,7 +9,8 @@ import yaml
 
 import gossim
 from gossim import InputError, Results
-from gossim.analysis.measures.some_arms import SomeArms, chosen_arms
+from gossim.analysis.measures.some_arms import SomeArms
+from gossim.scenario.arm_choice import chosen_arms
 from support.drawing import colours_of
 from support.learning import LEARNING
 from support.scenarios import scenario

@@ -12,10 +12,10 @@ from gossim.analysis.measures.metric import require_recorded
 from gossim.analysis.measures.records import Floor
 from gossim.analysis.measures.saved_models import SavedModel
 from gossim.analysis.measures.side_by_side import SideBySide, distinct_names
-from gossim.analysis.measures.some_arms import chosen_arms
 from gossim.analysis.measures.summary import per_seed
 from gossim.analysis.measures.target import final_average_entry
 from gossim.plots.comparison import draw_comparison
+from gossim.scenario.arm_choice import chosen_arms
 from support.synthetic import LATENCY, TIME, compared_sweep
 from support.written import AVERAGING, NAN, TRAINING, near, scenario_with, task, written_run
 
