@@ -14,7 +14,7 @@ from .data._precision import require_float32_precision
 from .data._targets import IGNORED
 from .device import device_named as device_named
 from .device import is_gpu, repeatable
-from .gradients.choice import Choice
+from .gradients.method import Choice
 from .gradients.supervised import SupervisedProblem
 from .labels import label_cautions, renumbering
 from .model_file import ShapeMismatchError

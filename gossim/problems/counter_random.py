@@ -15,7 +15,7 @@ import numpy as np
 import torch
 
 from ..base.rng import Purpose, key
-from .device import is_gpu
+from .device import thresholds_of
 
 
 def _to_signed_int64(word: int) -> int:
@@ -47,20 +47,17 @@ def uniforms(keys: torch.Tensor, count: int, first: int = 1) -> torch.Tensor:
     return (_shift_right(words, 12).double() + 0.5) / 2**52
 
 
-AT_ONCE = 2**16
-"""The number of values generated at a time on a CPU, so that intermediate results stay in the cache."""
-
-
 def normals(keys: torch.Tensor, count: int, dtype: torch.dtype = torch.float64) -> torch.Tensor:
     """Return `(batch, count)` standard normal numbers for keys of shape `(batch,)`.
 
     They are computed by inverse transform sampling in float64, and then rounded to `dtype`.
     """
-    if len(keys) * count <= AT_ONCE or is_gpu(keys.device):
+    at_once = thresholds_of(keys.device).drawn_at_once
+    if len(keys) * count <= at_once:
         return _normals(keys, count, 1).to(dtype)
     out = torch.empty(len(keys), count, dtype=dtype)
-    height = max(1, AT_ONCE // count)
-    width = min(count, AT_ONCE)
+    height = max(1, at_once // count)
+    width = min(count, at_once)
     for rows, row_keys in zip(out.split(height), keys.split(height), strict=True):
         for part, first in zip(rows.split(width, dim=1), range(1, count + 1, width), strict=True):
             part.copy_(_normals(row_keys, part.shape[1], first))

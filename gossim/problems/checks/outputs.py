@@ -10,18 +10,24 @@ import torch
 from ...base.errors import InputError
 from ..gradients.rounding import confirmed
 from ..gradients.supervised import SupervisedProblem
+from ..gradients.trial import TRIAL_SAMPLES
 from ..sampling.samples import map_inputs
 from ..tolerance import is_close
 from .torch_loop import TorchLoop
 
 LARGE_MODEL = 2**24
-"""The number of parameters, trainable or frozen, from which a model is checked with fewer points and samples."""
+LARGE_PRODUCT = 2**28
+"""The number of parameters, trainable or frozen, from which a pass is costly; and the same times the batch size."""
+
+LARGE_SAMPLE_BYTES = 2**18
+LARGE_BATCH_BYTES = 2**23
+"""The activations of one sample, and those of a minibatch, from which a pass is costly."""
 
 CHECKED_OUTPUTS = 2**22
 """The maximum number of output elements that a check holds, unless two samples have more."""
 
 PIECE = 7
-"""The size of the small batches whose outputs are compared with those of one large batch."""
+"""The size of the first small batch whose outputs are compared with those of one large batch. The next ones double."""
 
 LOSS_TOLERANCE = 0.02
 """How much a model's own loss may depend on the batching, relatively. An auxiliary loss of experts does a little."""
@@ -33,8 +39,14 @@ LAMBDA_HINT = (
 
 
 def is_large(problem: SupervisedProblem) -> bool:
-    """Return whether the model has at least `LARGE_MODEL` parameters."""
-    return sum(parameter.numel() for parameter in problem.network.parameters()) >= LARGE_MODEL
+    """Return whether a pass of the model is costly, so that it is checked with fewer points and samples."""
+    parameters = sum(parameter.numel() for parameter in problem.network.parameters())
+    if parameters >= LARGE_MODEL or parameters * problem.largest_batch >= LARGE_PRODUCT:
+        return True
+
+    traits = problem.choice.traits
+    sample_bytes = max(traits.kept_bytes, traits.forward_bytes) // TRIAL_SAMPLES
+    return sample_bytes >= LARGE_SAMPLE_BYTES or sample_bytes * problem.largest_batch >= LARGE_BATCH_BYTES
 
 
 def affordable_samples(problem: SupervisedProblem) -> int:
@@ -56,8 +68,7 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
     count = 2 if is_large(problem) else max(2, min(problem.chunk, affordable_samples(problem)))
     inputs, targets = problem.samples.read(problem.samples.test, slice(count))
 
-    size = PIECE if len(targets) > PIECE else 1
-    spans = [slice(first, first + size) for first in range(0, len(targets), size)]
+    spans = _pieces(len(targets))
     if problem.samples.batches:  # they cannot be sliced, and are always evaluated at the loader's batch size
         small_batches = [(inputs, targets)]
     else:
@@ -86,6 +97,18 @@ def _mismatch(loop: TorchLoop, points: list[torch.Tensor]) -> str | None:
                 "depend on the evaluation batch size; return the mean, or name a custom function in problem.loss"
             )
     return None
+
+
+def _pieces(count: int) -> list[slice]:
+    """Divide this many samples into small batches."""
+    size = PIECE if count > PIECE else 1
+    spans = []
+    first = 0
+    while first < count:
+        spans.append(slice(first, first + size))
+        first += size
+        size *= 2
+    return spans
 
 
 def _are_close(problem: SupervisedProblem, expected: torch.Tensor, actual: torch.Tensor) -> bool:

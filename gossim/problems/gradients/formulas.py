@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from typing import cast
+from typing import Self, cast
 
 import numpy as np
 import torch
@@ -17,7 +17,7 @@ from ..problem import Factor, Numbers, Tensors
 from ..sampling.samples import main_input
 from ..scoring.losses import CrossEntropy, SquaredError
 from .dense import Dense, OneLayer
-from .method import GradientMethod
+from .method import Choice, GradientMethod
 from .network_problem import Chunks
 from .norms import Statistics
 from .objective import Prediction
@@ -38,9 +38,17 @@ class Formulas(GradientMethod):
     """Computes the gradients of many workers with batched matrix products, without autograd."""
 
     name = "formulas"
+    has_formulas = True
 
-    def __init__(self, dense: Dense):
+    def __init__(self, dense: Dense, activation_bytes: int):
         self.dense = dense
+        self.activation_bytes = activation_bytes
+
+    @classmethod
+    def of(cls, problem: SampledProblem, choice: Choice) -> Self:
+        dense = formulas_of(problem)
+        assert dense is not None
+        return cls(dense, problem.largest_batch * sum(dense.widths) * problem.dtype.itemsize)
 
     def gradients(self, problem: SampledProblem, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
         if self._needs_padding(problem, workers):

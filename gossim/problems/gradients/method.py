@@ -4,22 +4,41 @@ from __future__ import annotations
 
 from abc import ABC, abstractmethod
 from collections.abc import Iterable, Iterator, Sequence
+from typing import NamedTuple, Self
 
 import torch
 
 from ...program.expressions import Selection
-from ..device import allowed_bytes, is_gpu
+from ..device import allowed_bytes, is_gpu, thresholds_of
 from ..problem import Factor, Numbers, Problem, Tensors, move
 from ..thresholds import WAVE_SHARE
 from .batch import Batch
 from .dropout import keyed_draws
 from .network_problem import Chunks, NetworkProblem
 from .norms import Statistics
-from .objective import Prediction
+from .objective import Convention, Prediction
 from .sampled import SampledProblem
+from .trial import ModelTraits
 
-CPU_WAVE_BYTES = 2**25
-"""The maximum activation size of one batched call on a CPU. Beyond it, cache misses cost more than batching saves."""
+
+class Choice(NamedTuple):
+    """The `method` for a model and its data, the `reason` for it, and what the trials have found out about the model.
+
+    Other problems with the same model and data take it over, and skip the trials.
+
+    Attributes:
+        is_costly: Whether a gradient is too much work to be batched with others on a CPU.
+        is_replayable: Whether a GPU can replay the gradients. All passes then take the branches of a capture.
+        obstacle: Why a GPU cannot, or None if it can, or has no reason to.
+    """
+
+    method: type[GradientMethod]
+    reason: str
+    convention: Convention
+    traits: ModelTraits = ModelTraits()
+    is_costly: bool = False
+    is_replayable: bool = False
+    obstacle: str | None = None
 
 
 class GradientMethod(ABC):
@@ -31,10 +50,23 @@ class GradientMethod(ABC):
     Attributes:
         name: Its name in the manifest.
         obstacle: Why a GPU does not replay the gradients, or None if it does, or has no reason to.
+        is_batched: Whether it computes the gradients of a wave in another way than a single one.
+        has_formulas: As in `Problem`.
+        warm_up_waves: As in `Problem`.
+        activation_bytes: As in `Problem`.
     """
 
     name: str
     obstacle: str | None = None
+    is_batched = True
+    has_formulas = False
+    warm_up_waves = 0
+    activation_bytes: int
+
+    @classmethod
+    @abstractmethod
+    def of(cls, problem: SampledProblem, choice: Choice) -> Self:
+        """Create the method for a problem that has adopted the traits of this choice."""
 
     def gradient(self, problem: SampledProblem, x: torch.Tensor, batch: Batch) -> torch.Tensor:
         """Return ∇L at `x`, `(dim,)`, from an ordinary forward and backward pass."""
@@ -95,7 +127,8 @@ def leaves_at(problem: NetworkProblem, x: torch.Tensor) -> dict[str, torch.Tenso
 
 def rows_per_wave(problem: Problem, activation_bytes: int) -> int:
     """Return how many gradients one batched call may compute, given the activations of one gradient."""
-    if not is_gpu(problem.device):
-        return max(1, CPU_WAVE_BYTES // activation_bytes)
-    # Activations are measured without `vmap`, which can double them, and the backward pass needs as much again.
-    return max(1, allowed_bytes(problem.device, WAVE_SHARE) // (problem.row_bytes + activation_bytes))
+    rows = thresholds_of(problem.device).wave_bytes // activation_bytes
+    if is_gpu(problem.device):
+        # Activations are measured without `vmap`, which can double them, and the backward pass needs as much again.
+        rows = min(rows, allowed_bytes(problem.device, WAVE_SHARE) // (problem.row_bytes + activation_bytes))
+    return max(1, rows)

@@ -3,19 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from typing import Self
 
 import numpy as np
 import torch
 from torch.func import vmap
 
+from ..device import thresholds_of
 from ..problem import Factor, Numbers, move
 from .batch import Batch
 from .dropout import keyed_draws
-from .method import GradientMethod, leaves_at
+from .method import Choice, GradientMethod, leaves_at, rows_per_wave
 from .sampled import SampledProblem
-
-LARGE_MATRIX = 2**15
-"""The number of elements from which a CPU transposes matrices faster one at a time, because it then works in blocks."""
 
 FIXED_BATCH_WORKERS = 32
 """The maximum size of a group of `fixed_batches`. A whole group is computed even if only one gradient is needed."""
@@ -26,21 +25,28 @@ class Vmapped(GradientMethod):
 
     name = "vmap"
 
-    def __init__(self, at_once: int):
+    def __init__(self, at_once: int, activation_bytes: int):
         self.at_once = at_once
+        self.activation_bytes = activation_bytes
+
+    @classmethod
+    def of(cls, problem: SampledProblem, choice: Choice) -> Self:
+        activation_bytes = choice.traits.vmap_activation_bytes(problem.largest_batch)
+        return cls(rows_per_wave(problem, activation_bytes), activation_bytes)
 
     def gradients(self, problem: SampledProblem, x: torch.Tensor, workers: Numbers, steps: Numbers) -> torch.Tensor:
         batches = problem.batch(workers, steps)
         if _is_only_worker(problem, workers):
             return self.gradient(problem, x[0], batches.row(0)).unsqueeze(0)
 
+        large_matrix = thresholds_of(problem.device).large_matrix
         out = x.new_empty(x.shape)
         begin = 0
         for rows, grads in self._gradients_by_parameter(problem, x, batches):
             parts = out[begin : begin + len(rows)].split_with_sizes(problem.sizes, dim=1)
             begin += len(rows)
             for part, grad in zip(parts, grads, strict=True):
-                if grad.is_cpu and part.shape[1] >= LARGE_MATRIX and not grad.is_contiguous():
+                if part.shape[1] >= large_matrix and not grad.is_contiguous():
                     for target, matrix in zip(part.view(grad.shape), grad, strict=True):
                         target.copy_(matrix)
                 else:
@@ -66,7 +72,7 @@ class Vmapped(GradientMethod):
         return [range(first, workers, count) for first in range(count)]
 
     def for_float64(self, precise: SampledProblem) -> Vmapped:
-        return Vmapped(max(1, self.at_once // 2))
+        return Vmapped(max(1, self.at_once // 2), 2 * self.activation_bytes)
 
     def _gradients_by_parameter(
         self, problem: SampledProblem, x: torch.Tensor, batches: Batch
