@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import weakref
 
 import numpy as np
 import torch
@@ -220,3 +221,60 @@ class IndexesTooFar(Plain):
     def middle(self, hidden):
         is_too_far = (self.last.bias.detach().abs().max() > 50) | self.always
         return self.inner(hidden) + self.table(is_too_far.long())
+
+
+class RefillsWeights(nn.Module):
+    """The mean cross-entropy, by a weight that is kept for the latest batch size. A probe has another size."""
+
+    size = 0
+    weight = None
+
+    def forward(self, outputs, labels):
+        if self.size != len(labels):
+            self.size = len(labels)
+            self.renew(outputs)
+        return (cross_entropy(outputs, labels, reduction="none") * self.weight).sum()
+
+    def renew(self, outputs):
+        if self.weight is None:
+            self.weight = outputs.new_zeros(())
+        self.overwritten().fill_(1 / self.size)
+
+    def overwritten(self):
+        return self.weight
+
+
+class RefillsWeightsUnseen(RefillsWeights):
+    def overwritten(self):
+        return self.weight.data  # it has a version counter of its own
+
+
+class ReplacesWeights(RefillsWeights):
+    """The stand-in never reuses memory, so this overwrites a tensor when it is freed, as CUDA's allocator may."""
+
+    def renew(self, outputs):
+        self.weight = outputs.new_full((self.size,), 1 / self.size)
+        weakref.finalize(self.weight, self.weight.data.zero_).atexit = False
+
+
+class RunsOutOfMemoryInTheTrial(Plain):
+    def middle(self, hidden):
+        if torch.cuda.get_sync_debug_mode():
+            raise torch.OutOfMemoryError("CUDA out of memory")
+        return super().middle(hidden)
+
+
+class RepeatsAFrozenLayer(nn.Module):
+    """Autocast converts a frozen weight again in each call, and the backward pass keeps each of these copies."""
+
+    def __init__(self):
+        super().__init__()
+        self.first = nn.Linear(64, 256)
+        self.frozen = nn.Linear(256, 256).requires_grad_(False)
+        self.last = nn.Linear(256, 10)
+
+    def forward(self, x):
+        hidden = self.first(x.flatten(1))
+        for _ in range(8):
+            hidden = hidden + self.frozen(hidden).tanh()
+        return self.last(hidden)

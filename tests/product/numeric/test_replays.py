@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import gc
+import subprocess
+import sys
 
 import pytest
 import torch
@@ -259,3 +261,104 @@ def test_only_small_dropout_masks_equal_those_of_the_cpu(decisions, is_equal, re
     on_gpu = gossim.run(settings).probes.test_loss
     assert replays
     assert (list(on_gpu) == pytest.approx(list(on_cpu), rel=1e-9)) == is_equal
+
+
+# Tensors that the user's code keeps.
+
+PROBED_OFTEN = {"until": {"steps": 24}, "probe": {"every_s": 0.8}}
+
+
+@pytest.mark.parametrize(
+    ("loss", "obstacle"),
+    [
+        (networks.RefillsWeights, "is modified between gradients"),
+        (networks.RefillsWeightsUnseen, "a replay gives another gradient"),
+        (networks.ReplacesWeights, None),
+    ],
+)
+def test_a_cache_that_a_probe_changes_gives_no_wrong_gradient(loss, obstacle, replays):
+    settings = described({"model": networks.Plain, "loss": loss()}, **PROBED_OFTEN)
+    results = gossim.run(settings)
+    assert replays
+    (entry,) = results.manifest["runs"]
+    assert entry["gradient_method"] == ("copies" if obstacle else "cuda_graphs")
+    assert obstacle is None or obstacle in entry["replay_obstacle"]
+    assert numbers(results) == numbers(without_replays(settings))
+
+
+def test_a_wrong_replay_that_was_used_fails_the_run(replays, monkeypatch):
+    """A write between two comparisons, which no call of the model has made, is found before the next probe."""
+    scale = torch.ones((), device="cuda")
+    graph = type(torch.cuda.CUDAGraph())
+    replay = graph.replay
+
+    def replay_and_write(self):
+        scale.data.fill_(2.0 if len(replays) > 9 else 1.0)
+        replay(self)
+
+    def loss(outputs, labels):
+        if not torch.cuda.is_current_stream_capturing():
+            scale.data.fill_(1.0)
+        return nn.functional.cross_entropy(outputs, labels) * scale
+
+    monkeypatch.setattr(graph, "replay", replay_and_write)
+    monkeypatch.setattr("gossim.problems.gradients.choice.obstacle_to_capture", lambda *_: None)
+    monkeypatch.setattr(networks, "scaled_loss", loss, raising=False)
+    problem = {"model": networks.Plain, "loss": "support.replayed_networks:scaled_loss"}
+    with pytest.raises(gossim.RunError, match="a replayed gradient differs from an ordinary pass"):
+        gossim.run(described(problem, until={"steps": 24}))
+
+
+def test_replays_end_if_each_needs_a_comparison(replays, monkeypatch):
+    monkeypatch.setattr("gossim.problems.gradients.captured.MIN_COMPARISONS", 4)
+    sections = {"workers": 1, "arms": {"push": {"algorithm": {"name": "sgd"}}}, "until": {"steps": 16}}
+    results = gossim.run(described({"model": networks.Plain}, probe={"every_s": 0.1}, **sections))
+    assert len(replays) == 4
+    assert "each call needs a check" in results.manifest["runs"][0]["replay_obstacle"]
+
+
+# What the manifest and the warnings say.
+
+
+def test_a_run_that_ends_before_its_first_replay_says_so(replays):
+    results = gossim.run(described({"model": networks.Plain}, until={"steps": 2}))
+    assert not replays
+    assert methods(results) == {"copies"}
+
+
+def test_running_out_of_memory_in_the_trial_is_no_wait(replays):
+    (entry,) = gossim.run(described({"model": networks.RunsOutOfMemoryInTheTrial}, until={"steps": 2})).manifest["runs"]
+    assert (entry["gradient_method"], "memory" in entry["replay_obstacle"]) == ("copies", True)
+
+
+# Memory.
+
+
+def test_all_batch_shapes_share_the_memory_of_the_graphs(pretend, monkeypatch, caplog):
+    """An eighth of this memory holds two graphs of 150 MB, and each of three batch sizes needs one."""
+    pretend.gpu(total_bytes=3 * 10**9)
+    captures = []
+    capture_end = type(torch.cuda.CUDAGraph()).capture_end
+    monkeypatch.setattr("support.gpu_graphs.Graph.capture_end", lambda self: captures.append(capture_end(self)))
+    results = gossim.run(described({"model": networks.Plain, "batch_size": [3, 4, 5]}), quiet=False)
+    assert len(captures) == 2
+    assert methods(results) == {"cuda_graphs"}
+    assert caplog.text.count("some batches take ordinary passes") == 1
+
+
+@pytest.mark.parametrize(("autocast", "method"), [(None, "cuda_graphs"), ("bfloat16", "copies")])
+def test_a_replica_counts_the_weights_that_autocast_converts(autocast, method, pretend, monkeypatch):
+    """A replica takes 0.5 MB, and 1 MB more for eight copies of the frozen matrix. It may take 1 MB."""
+    monkeypatch.setattr("gossim.problems.thresholds.GRAPH_BYTES", 0)
+    pretend.gpu(total_bytes=8 * 10**6)
+    settings = described({"model": networks.RepeatsAFrozenLayer, "autocast": autocast}, until={"steps": 6})
+    assert methods(gossim.run(settings, limits=False)) == {method}
+
+
+@pytest.mark.system
+def test_the_trial_does_not_import_the_compiler():
+    code = (
+        "import sys, torch; from gossim.problems.gradients.obstacles import tensors_read_by;"
+        "tensors_read_by(lambda: torch.ones(2).sum()); sys.exit('torch._dynamo' in sys.modules)"
+    )
+    assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
