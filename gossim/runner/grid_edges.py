@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
-from typing import Any, Literal
+from typing import Any
 
 import pandas as pd
 
@@ -12,18 +12,7 @@ from ..analysis.measures.cells import chosen_values
 from ..base.errors import InputError
 from ..report.paper_tables import Choice
 from ..scenario.scenario import Scenario
-from ..scenario.vary import Variant, with_arms
-
-
-def edge(values: Sequence[Any], best: Any) -> Literal["lowest", "highest"] | None:
-    """Return at which edge of the grid `best` lies. Only a grid of at least two numbers has edges."""
-    if len(values) < 2 or not all(isinstance(value, int | float) and not isinstance(value, bool) for value in values):
-        return None
-    if best == min(values):
-        return "lowest"
-    if best == max(values):
-        return "highest"
-    return None
+from ..scenario.vary import Variant, edge, with_arms
 
 
 def can_extend(values: Sequence[Any], best: Any, is_allowed: Callable[[Any], bool]) -> bool:

@@ -36,7 +36,7 @@ SUFFIX = ".part"
 PART_FILE = re.compile(r"\d+-\d+(?:-under-way|-rows-\d+)?\.part")
 """Matches the names of a finished task, of a checkpoint, and of a piece of its tables."""
 
-PROBED = ("probes", "workers", "gaps", "layers", "own_models", "pairwise", "modes", "parameters")
+PROBED = ("probes", "workers", "gaps", "layers", "own_models", "sites", "pairwise", "modes", "parameters")
 """The tables that grow with every probe. The other tables are built when a task stops."""
 
 Frames = dict[str, pd.DataFrame]

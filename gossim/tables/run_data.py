@@ -32,7 +32,7 @@ class RunData:
     """The data of a run: its `scenario`, its `manifest`, and its tables as pandas DataFrames.
 
     The tables are `probes`, `workers`, `timeline`, `exchanges`, `activities`, `gaps`, `layers`, `own_models`,
-    `class_counts`, `times`, `pairwise`, `modes`, `parameters` and `logs`, as in the run directory.
+    `sites`, `class_counts`, `times`, `pairwise`, `modes`, `parameters` and `logs`, as in the run directory.
     docs/reference/api/columns.md describes their columns. Tables that the scenario does not enable are empty.
     """
 
@@ -46,6 +46,7 @@ class RunData:
     gaps: pd.DataFrame
     layers: pd.DataFrame
     own_models: pd.DataFrame = field(default_factory=lambda: new_table("own_models", []), kw_only=True)
+    sites: pd.DataFrame = field(default_factory=lambda: new_table("sites", []), kw_only=True)
     class_counts: pd.DataFrame = field(default_factory=lambda: new_table("class_counts", []), kw_only=True)
     times: pd.DataFrame = field(default_factory=lambda: new_table("times", []), kw_only=True)
     pairwise: pd.DataFrame = field(default_factory=lambda: new_table("pairwise", []), kw_only=True)

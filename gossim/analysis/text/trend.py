@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 
 from ...base.formatting import joined
+from ...scenario.vary import edge
 from ..comparisons.pair import Pair, PairStatus
 from ..comparisons.ranked_arms import durations_differ, rows_of
 from ..comparisons.trends import Trend
@@ -110,6 +111,8 @@ def _best_setting(trend: Trend) -> Iterator[str]:
     wording = wording_of(trend, pair)
     best, runner_up = (_values(trend, [name]) for name in (pair.winner, pair.loser))
     basis = " after its longer runs" if pair.durations and pair.durations.longer == pair.winner else ""
+    if side := edge(list(trend.values.values()), trend.values[pair.winner]):
+        best = f"{best}, the {side} value tried"
     yield f"The best median{basis} is that of {best}, before {runner_up}{wording.doubt}."
 
 

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ...base.formatting import round_significant
-from ..grid_edges import edge
+from ...scenario.vary import edge
 
 MAX_ROUNDS = 8
 """The maximum number of times that a grid is widened. An optimum beyond that suggests a different problem."""

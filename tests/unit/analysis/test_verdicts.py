@@ -10,8 +10,8 @@ from scipy import stats
 
 from gossim.analysis.comparisons.significance import fewest_seeds, seeds_needed, spread, standings, verdict
 from gossim.analysis.measures.censored import Times, median
-from gossim.runner.grid_edges import edge
 from gossim.runner.tuning.widening import beyond
+from gossim.scenario.vary import edge
 
 ARMS = 11
 
