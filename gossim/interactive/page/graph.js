@@ -34,6 +34,8 @@ export class Graph {
     this.isPlain = !onClick
     this.radius = Math.min(trace.start.length === 2 ? DISC_OF_A_PAIR : LARGEST_DISC, (0.66 * Math.PI * RING) / trace.workers)
     this.places = placesOf(trace)
+    const hasHub = trace.links.some(link => link[1] === trace.start.length)
+    if (hasHub) this.places.push(CENTRE)
     this.decimals = decimalsOf(replay)
     this.faults = new Map(trace.faulty.map(node => [node, faultOf(node, trace.messages)]))
     this.links = replay.links.map(link => this.#link(link, onClick))
@@ -42,8 +44,8 @@ export class Graph {
     this.dots = svg("g")
     rebuild(
       root,
-      trace.has_collective && this.#hub(),
       svg("g", {class: trace.links.length > 2 * trace.workers ? "dense" : null}, ...arrowKeyGroup(this.links)),
+      hasHub && this.#hub(),
       svg("g", {}, ...arrowKeyGroup(this.nodes)),
       this.dots,
     )
@@ -51,10 +53,8 @@ export class Graph {
 
   /** Draw a position. `event` is the event at it, whose nodes and links are marked, or null, or undefined while it plays. */
   show(position, event) {
-    const {trace, messages} = this.replay
-    const used = (event?.merged ?? []).map(each =>
-      [messages[each].sender, messages[each].receiver].sort((a, b) => a - b).join(),
-    )
+    const {messages} = this.replay
+    const used = (event?.merged ?? []).map(each => linkKey(messages[each].sender, messages[each].receiver))
     const cut = new Set(this.replay.cutAt(position.time).map(link => link.join()))
     this.replay.links.forEach((link, index) => {
       const isCut = cut.has(link.join())
@@ -64,10 +64,7 @@ export class Graph {
       if (element.hasAttribute("role")) set(element, {"aria-pressed": isCut})
     })
     this.nodes.forEach((element, node) => this.#showNode(element, node, position, event))
-    this.dots.replaceChildren(
-      ...this.#messageDots(position),
-      ...(trace.has_collective ? this.#collectiveDots(position) : []),
-    )
+    this.dots.replaceChildren(...this.#messageDots(position), ...this.#collectiveDots(position, cut))
   }
 
   #link(link, onClick) {
@@ -125,15 +122,9 @@ export class Graph {
     return r
   }
 
+  /** The server of an all-reduce. It has no x, so it is not a node of the trace. */
   #hub() {
-    const spokes = this.places.map(({x, y}) => svg("line", {class: "wire", x1: 0, y1: 0, x2: x, y2: y}))
-    const disc = svg(
-      "g",
-      {class: "node hub"},
-      svg("circle", {class: "disc", r: 30}),
-      svg("text", {"font-size": 14}, !this.isPlain && "mean"),
-    )
-    return svg("g", {class: "link"}, ...spokes, disc)
+    return svg("g", {class: "node hub"}, svg("circle", {class: "disc", r: 30}), svg("text", {"font-size": 14}, "server"))
   }
 
   #showNode(element, node, {time, count}, event) {
@@ -230,28 +221,21 @@ export class Graph {
     return dots
   }
 
-  /** A worker's contribution goes to the hub while the worker waits, and the mean returns when its next step begins. */
-  #collectiveDots({time, count}) {
-    const glide = (GLIDE_STEPS * this.replay.trace.step_s) / 2
-    return this.replay.activities.flatMap((intervals, worker) => {
-      const now = this.replay.activityOf(worker, time)
-      if (!now || now.kind === "down") return []
-      const before = intervals[intervals.indexOf(now) - 1]
-      const progress = Math.min(1, (time - now.from) / glide)
-      const isReturning = now.kind === "computing"
-      if (isReturning && (before?.kind !== "sending" || progress === 1)) return []
-      const ends = isReturning ? [CENTRE, this.places[worker]] : [this.places[worker], CENTRE]
-      const {x, y} = this.#along(...ends, now.kind === "sending" ? 1 : progress, 6, 0)
-      return [
-        svg("circle", {
-          class: isReturning ? "message past" : "message",
-          cx: x,
-          cy: y,
-          r: 6,
-          hue: this.replay.hue(this.replay.stateOf(worker, count).x),
-        }),
-      ]
-    })
+  /** When a worker begins an all-reduce, a dot glides to each of its receivers that it can reach. */
+  #collectiveDots({time, count}, cut) {
+    const {replay} = this
+    const glide = GLIDE_STEPS * replay.trace.step_s
+    const dots = []
+    for (const [sender, receiver] of replay.trace.collective_pairs) {
+      if (sender >= replay.trace.workers || cut.has(linkKey(sender, receiver))) continue
+      const sending = replay.activities[sender].findLast(({kind, from}) => kind === "sending" && from <= time)
+      if (!sending || time >= sending.from + glide) continue
+      if (receiver < replay.trace.workers && replay.activityOf(receiver, time)?.kind === "down") continue
+      const {x, y} = this.#along(this.places[sender], this.places[receiver], (time - sending.from) / glide, 6, 0)
+      const hue = replay.hue(replay.stateOf(sender, count).x)
+      dots.push(svg("circle", {class: time < sending.until ? "message" : "message past", cx: x, cy: y, r: 6, hue}))
+    }
+    return dots
   }
 
   /** The area of a message is proportional to its weight, within limits. */
@@ -327,6 +311,8 @@ function arrowKeyGroup(elements) {
   })
   return elements
 }
+
+const linkKey = (...ends) => ends.sort((a, b) => a - b).join()
 
 /** A badge stands on the outer side of its disc: 1 is below, and −1 above. */
 const badgeSide = ({y}) => (y > 1 ? 1 : -1)

@@ -93,8 +93,8 @@ export class Replay {
     const kinds = this.activities.map((_, worker) => this.activityOf(worker, time)?.kind)
     if (!this.trace.has_collective || kinds.includes("computing")) return {workers: [], links: []}
     const stopped = [...kinds.keys()].filter(worker => kinds[worker] === "down")
-    const isBlocked = this.trace.blockages.some(blockage => isDuring(blockage, time))
-    return {workers: kinds.includes("sending") ? [] : stopped, links: isBlocked ? this.cutAt(time) : []}
+    const blockage = this.trace.blockages.find(each => isDuring(each, time))
+    return {workers: kinds.includes("sending") ? [] : stopped, links: blockage?.links ?? []}
   }
 
   /** The weight α of each worker, in flight, and lost. */

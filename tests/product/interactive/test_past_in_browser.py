@@ -14,7 +14,7 @@ import pytest
 
 import gossim
 from support.browser import CHROMIUM
-from support.playground import assert_same_probes
+from support.playground import LESSONS, assert_same_probes
 from support.playground_page import BUDGETS_S, Page, download, launched
 from support.speed import LONGEST_S
 
@@ -274,13 +274,48 @@ def test_a_cut_that_freezes_an_allreduce_is_drawn_and_can_be_repaired(page):
     page.open("lesson=straggler&question=3&arm=allreduce&click=cut_0-1_5&click=cut_2-6_0_3&t=30&everything=1")
     assert page.page.locator(".link.cut").count() == 1
     assert "All are waiting for the link 0–1." in page.text("#story")
-    assert "to cut it" not in page.text("#story")
 
     page.click("#link-0-1")
     assert "cut_0-1_5_30" in clicks_of(page)
     press(page, "#forward")
     assert clock_s(page) > 30
     assert "waiting" not in page.text("#story")
+
+
+def drawn_links(page):
+    return set(page.page.locator(".link[id]:not(.only-cut)").evaluate_all("all => all.map(it => it.id)"))
+
+
+def test_the_ring_of_an_allreduce_is_drawn_and_can_be_cut(page):
+    ring = {"link-0-7", *(f"link-{worker}-{worker + 1}" for worker in range(7))}
+    page.open("lesson=straggler&everything=1&t=4.2")
+    assert drawn_links(page) == ring
+    assert page.page.locator(".hub").count() == 0
+    assert page.page.locator("#graph .message").count() == 8
+
+    page.click("#link-0-1")
+    page.page.press("#cursor", "End")
+    assert "All are waiting for the link 0–1." in page.text("#story")
+
+    page.open("lesson=straggler&everything=1&backup=1&click=stop_3_5")
+    assert drawn_links(page) == ring | {"link-2-4"}
+
+
+def test_an_allreduce_through_a_server_has_a_hub(browser):
+    algorithm = {"name": "allreduce", "collective": "parameter_server"}
+    data = LESSONS["sgd"].definition["scenario"] | {"arms": {"only": {"algorithm": algorithm}}, "until": {"time_s": 3}}
+    with closing(gossim.lab(data)) as lab, closing(Page(browser, lab.url)) as page:
+        page.open()
+        assert page.page.text_content(".hub") == "server"
+        assert page.page.locator("#graph .link").count() == 8
+
+
+def test_an_allreduce_waits_only_for_the_cut_links_that_it_uses(page):
+    page.open("lesson=straggler&click=cut_0-1_5_20&click=cut_2-7_7&click=cut_4-5_5&t=12&everything=1")
+    assert page.page.locator(".link.cut").count() == 3
+    assert "All are waiting for the link 0–1 and the link 4–5." in page.text("#story")
+    page.page.locator("#cursor").fill("30")
+    assert "All are waiting for the link 4–5." in page.text("#story")
 
 
 def test_a_line_says_for_whom_an_allreduce_waits_and_back_leads_to_the_last_event(page):
