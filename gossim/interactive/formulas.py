@@ -32,6 +32,17 @@ def _substituted(op: Combine, formulas: dict[int, Formula | None]) -> Formula | 
     return total
 
 
+def copies_in(ops: Sequence[Op]) -> dict[int, int]:
+    """Return the source of each row that `ops` overwrite with a copy of another row."""
+    sources = {}
+    for op in ops:
+        if isinstance(op, Combine) and len(op.terms) == 1:
+            factor, source = op.terms[0]
+            if factor == 1 and source != op.out:
+                sources[op.out] = source
+    return sources
+
+
 def follow_gradients(ops: Sequence[Op], gradients: set[int]) -> None:
     """Update the set of rows that hold a gradient, or a linear combination of gradients."""
     for op in ops:

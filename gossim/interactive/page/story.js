@@ -78,7 +78,10 @@ function paragraphs(replay, count, most) {
 
 function deeds({trace}, node, change, received, given) {
   const name = each => (each >= trace.workers ? "the server" : each)
-  const steps = change?.terms?.some(term => term.gradient) && "takes a step"
+  const isStep = change?.terms?.some(term => term.gradient)
+  if (change?.donor !== undefined)
+    return `Worker ${node} fetches x from ${name(change.donor)}${isStep ? ", and applies the mean gradient" : ""}.`
+  const steps = isStep && "takes a step"
   const merges =
     received.length &&
     `merges ${received.length > 1 ? "messages" : "a message"} from ${list(received.map(message => name(message.sender)))}`

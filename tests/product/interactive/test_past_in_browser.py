@@ -330,6 +330,14 @@ def test_a_line_says_for_whom_an_allreduce_waits_and_back_leads_to_the_last_even
     assert "wait" not in page.text("#story")
 
 
+def test_a_restarted_worker_of_an_allreduce_fetches_x(page):
+    page.open("lesson=straggler&backup=1&click=stop_3_5_20&t=20.7&everything=1")
+    page.click("#forward")
+    assert page.text("#story").startswith("Worker 3 fetches x from 5, and applies the mean gradient.")
+    page.click("#forward")
+    assert page.text("#story").startswith("Worker 0 takes a step.")
+
+
 def test_the_address_keeps_the_view_and_the_grey_run(browser, page):
     page.open("lesson=straggler&everything=1")
     page.choose("slowdown", "5")
