@@ -534,6 +534,8 @@ def _not_a_value(thing: object, need: str) -> str:
         return ROW_AS_OPERAND
     if hasattr(type(thing), "is_done"):
         return f"{need}, but got a gradient that is still being computed: get its result with `yield from`"
+    if hasattr(type(thing), "_averaging"):
+        return f"{need}, but got an average that is still under way: get its result with `yield from`"
     if inspect.isgenerator(thing):
         return f"{need}, but got a generator: `yield from` is missing before the call of `{thing.__name__.lstrip('_')}`"
     if hasattr(type(thing), "vectors"):

@@ -351,6 +351,15 @@ def test_code_in_a_link_keeps_its_moment(page: Page) -> None:
     assert page.text("#clock") == "0.0 s"
 
 
+def test_a_missing_yield_or_type_gets_one_sentence_and_its_line(page: Page) -> None:
+    page.open("lesson=push_sum&question=3")
+    page.run_code(STARTERS["gosgd_push"].replace("yield from ", ""))
+    assert page.text("#output") == "Line 9: `w.compute_gradient` waits for its result: write `yield from` before it"
+    page.run_code(STARTERS["gosgd_push"].replace(": float", ""))
+    assert page.text("#output") == "Line 5: `push_probability` needs a type: write `push_probability: float = 1.0`"
+    assert page.text(".pce-line.wrong").strip() == "push_probability = 1.0"
+
+
 @pytest.mark.slow
 def test_an_error_marks_its_line_and_an_endless_loop_can_be_stopped(page: Page) -> None:
     page.open("lesson=push_sum&question=3")

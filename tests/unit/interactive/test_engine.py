@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import json
+import re
 
 import numpy as np
 import pytest
@@ -153,12 +154,25 @@ def test_a_note_names_a_setting_that_the_code_cannot_take() -> None:
         (", alpha=w.alpha", "", 16, "TypeError"),
         ("weighted = True", "raise SystemExit", 4, "SystemExit"),
         ("gossim.Algorithm", "", None, "must define a subclass"),
+        ("yield from", "yield", 9, "write `yield from w.compute_gradient()`"),
+        ("yield from w.compute_gradient()", "0", 7, "`worker` must yield"),
+        ("def worker", "def work", 3, "needs a method `worker(self, w)`"),
+        ("(self, w)", "(w)", 7, "write `def worker(self, w)`"),
+        ("w.step(g)", "reply = w.pull(w.random_peer())\n            reply.alpha", 10, "write `yield` before it"),
+        ("w.step(g)", "w.x = w.gossip(w.x, wait=False)", 10, "get its result with `yield from`"),
+        ("w.step(g)", "self.rest(w)\n    def rest(self, w):\n            yield", 10, "`yield from self.rest(…)`"),
+        ("w.step(g)", "w.stepp(g)", 10, "`w` has no attribute 'stepp'; did you mean 'step'?"),
+        ("w.step(g)", "self.count = 1", 10, "keep their state in local variables"),
+        ("weighted = True", "name = 'mine'", 4, "write `name: str = 'mine'`"),
+        ("weighted = True", "period: int", 4, "period: is required"),
+        ("weighted = True", "period: type('Odd', (), {})", 3, "needs a plain type"),
     ],
 )
 def test_an_error_names_the_line_of_the_code(old: str, new: str, line: int | None, message: str) -> None:
     error = asked("push_sum", STARTERS["gosgd_push"].replace(old, new), values=SHORT)["error"]
     assert message in error["message"]
     assert error["line"] == line
+    assert not re.search("my_algorithm|Checked|[Pp]ydantic|validation error", error["message"])
 
 
 def test_a_loop_in_which_no_time_passes_ends(monkeypatch: pytest.MonkeyPatch) -> None:
