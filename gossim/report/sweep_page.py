@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import base64
 import html
 from collections.abc import Mapping, Sequence
 from string import Template
@@ -16,8 +15,7 @@ from ..base.files.file_names import FileNames
 from ..base.formatting import counted
 from ..plots import draw_named, draw_sweep
 from ..plots.comparison import draw_comparison
-from ..plots.figure_files import render
-from .page import asset, with_code
+from .page import asset, image, with_code
 from .paper_tables import hyperparameter_table, result_table
 
 WITHOUT_SCRIPTS = "default-src 'none'; style-src 'unsafe-inline'; img-src data:"
@@ -47,7 +45,7 @@ def _page(cells: Sequence[Cell], answer: str, figures: Mapping[str, Figure]) -> 
     scenarios = [cell.results.scenario for cell in cells if cell.results]
     file_names = FileNames([[scenario.to_data() for scenario in scenarios], [dict(cell.values) for cell in cells]])
     title = scenarios[0].shown_title or ", ".join(scenarios[0].arms)
-    images = "".join(_image(name, figure) for name, figure in figures.items())
+    images = "".join(image(name, figure) for name, figure in figures.items())
     return Template(asset("head.html") + asset("sweep_page.html")).substitute(
         policy=WITHOUT_SCRIPTS,
         title=file_names.in_html(html.escape(title)),
@@ -65,8 +63,3 @@ def _about(cells: Sequence[Cell]) -> str:
     if incomplete:
         text += f" The results are partial, because these points are not complete: {'; '.join(incomplete)}."
     return text
-
-
-def _image(name: str, figure: Figure) -> str:
-    data = base64.b64encode(render(figure, "png")).decode()
-    return f'<img class="figure" alt="The figure {html.escape(name)}" src="data:image/png;base64,{data}">'

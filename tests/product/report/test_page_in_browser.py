@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import json
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -12,9 +13,11 @@ import pytest
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, sync_playwright
 
+import gossim
 from support.browser import CHROMIUM
 from support.commands import gossim_command
 from support.reports import EVIL, small_run, small_sweep
+from support.scenarios import BASE
 from support.speed import LONGEST_S
 
 pytestmark = [pytest.mark.system, pytest.mark.skipif(CHROMIUM is None, reason="Chromium is not installed")]
@@ -232,6 +235,30 @@ def test_keys_in_sentences_are_shown_as_code(browser: Browser, tmp_path: Path) -
     opened = Opened(browser, tmp_path / "report.html")
     assert "until" in opened.page.locator("main code").all_inner_texts()
     assert "`" not in opened.page.inner_text("main")
+    opened.context.close()
+
+
+CURVE_ENDS = """box => Object.fromEntries(
+  box._fullData.filter(line => line.hovertemplate).map(line => [line.name, [line.x.at(-1), line.y.at(-1)]])
+)"""
+
+
+def test_a_varied_run_has_its_trends_and_curves_that_end_as_its_table(browser: Browser, tmp_path: Path) -> None:
+    arms = {"push": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}}}
+    compute = {"time_s": {"distribution": "expon", "scale": 0.1}}
+    scenario = {**BASE, "until": {"gradient_steps": 60}, "compute": compute, "repeats": 3, "arms": arms}
+    (tmp_path / "push.yaml").write_text(json.dumps(scenario))
+    done = gossim_command("run", "push.yaml", "--vary", "workers=2,4", "--report", "--out", "run", cwd=tmp_path)
+    assert done.returncode == 0, done.stderr
+    assert "gossim report" not in done.stdout
+
+    opened = Opened(browser, tmp_path / "run" / "report.html")
+    assert opened.page.get_by_alt_text("The figure trends").evaluate("image => image.naturalWidth") > 0
+    summary = gossim.Results.open(tmp_path / "run").summary()
+    summary["kilobytes"] = summary["bytes_sent"] / 1000
+    for chart, column in {"#test_loss_by_bytes_sent": "kilobytes", "#test_loss_by_time": "time_s"}.items():
+        ends = opened.page.locator(chart).evaluate(CURVE_ENDS)
+        assert ends == {arm: pytest.approx([row[column], row["test_loss"]]) for arm, row in summary.iterrows()}
     opened.context.close()
 
 

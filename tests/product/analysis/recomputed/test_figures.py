@@ -220,8 +220,15 @@ def seeds_in_chart(run, key, arm):
     if column == "consensus_distance":
         return run.distance_over_time(arm)
     if x == "time":
-        return run.over_time(arm, column)
-    seeds = run.over_count(arm, column, x)
+        x = "time_s"
+        seeds = run.over_time(arm, column)
+    else:
+        seeds = run.over_count(arm, column, x)
+
+    if column == run.loss:
+        final = run.probes[run.probes["arm"] == arm].groupby("seed").last()
+        if final[x].mean() > seeds.index[-1]:
+            seeds.loc[final[x].mean()] = final[column].to_numpy(float)
     return seeds.set_axis(seeds.index / 1000) if x == "bytes_sent" else seeds
 
 
