@@ -54,7 +54,9 @@ export class Graph {
   /** Draw a position. `event` is the event at it, whose nodes and links are marked, or null, or undefined while it plays. */
   show(position, event) {
     const {messages} = this.replay
-    const used = (event?.merged ?? []).map(each => linkKey(messages[each].sender, messages[each].receiver))
+    const used = (event?.merged ?? []).map(each =>
+      [messages[each].sender, messages[each].receiver].sort((a, b) => a - b).join(),
+    )
     const cut = new Set(this.replay.cutAt(position.time).map(link => link.join()))
     this.replay.links.forEach((link, index) => {
       const isCut = cut.has(link.join())
@@ -64,7 +66,7 @@ export class Graph {
       if (element.hasAttribute("role")) set(element, {"aria-pressed": isCut})
     })
     this.nodes.forEach((element, node) => this.#showNode(element, node, position, event))
-    this.dots.replaceChildren(...this.#messageDots(position), ...this.#collectiveDots(position, cut))
+    this.dots.replaceChildren(...this.#messageDots(position), ...this.#collectiveDots(position))
   }
 
   #link(link, onClick) {
@@ -221,17 +223,20 @@ export class Graph {
     return dots
   }
 
-  /** When a worker begins an all-reduce, a dot glides to each of its receivers that it can reach. */
-  #collectiveDots({time, count}, cut) {
+  /** During an all-reduce that no cut holds up, a dot glides from each worker to each of its receivers. */
+  #collectiveDots({time, count}) {
     const {replay} = this
-    const glide = GLIDE_STEPS * replay.trace.step_s
+    const {collective_pairs, step_s, workers} = replay.trace
+    if (replay.obstaclesAt(time).links.length) return []
+
     const dots = []
-    for (const [sender, receiver] of replay.trace.collective_pairs) {
-      if (sender >= replay.trace.workers || cut.has(linkKey(sender, receiver))) continue
+    for (const [sender, receiver] of collective_pairs) {
+      if (sender >= workers || (receiver < workers && replay.activityOf(receiver, time)?.kind === "down")) continue
       const sending = replay.activities[sender].findLast(({kind, from}) => kind === "sending" && from <= time)
-      if (!sending || time >= sending.from + glide) continue
-      if (receiver < replay.trace.workers && replay.activityOf(receiver, time)?.kind === "down") continue
-      const {x, y} = this.#along(this.places[sender], this.places[receiver], (time - sending.from) / glide, 6, 0)
+      if (!sending) continue
+      const progress = (time - sending.from) / Math.max(sending.until - sending.from, GLIDE_STEPS * step_s)
+      if (progress >= 1) continue
+      const {x, y} = this.#along(this.places[sender], this.places[receiver], progress, 6, 0)
       const hue = replay.hue(replay.stateOf(sender, count).x)
       dots.push(svg("circle", {class: time < sending.until ? "message" : "message past", cx: x, cy: y, r: 6, hue}))
     }
@@ -311,8 +316,6 @@ function arrowKeyGroup(elements) {
   })
   return elements
 }
-
-const linkKey = (...ends) => ends.sort((a, b) => a - b).join()
 
 /** A badge stands on the outer side of its disc: 1 is below, and −1 above. */
 const badgeSide = ({y}) => (y > 1 ? 1 : -1)
