@@ -41,6 +41,10 @@ class FileNames:
         return re.sub("|".join(map(re.escape, longest_first)), lambda match: names[match[0]], text)
 
 
+def has_absolute_paths(data: Any) -> bool:
+    return any(_absolute_paths(data))
+
+
 def _absolute_paths(data: Any) -> Iterator[str]:
     if isinstance(data, Mapping):
         data = list(data.values())

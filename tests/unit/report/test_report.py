@@ -59,6 +59,7 @@ def test_pages_have_file_names_instead_of_absolute_paths(tmp_path: Path) -> None
     varied = gossim.run(scenario, vary={key: [str(file) for file in files[:2]]}, jobs=1)
     changed = gossim.run(gossim.load(scenario).override({key: str(files[2])}))
 
+    assert "The figure trends" not in page(varied)
     for shown, name in ((varied, "b/values.csv"), (changed, "own.csv")):
         assert f"file: {name}" in page(shown)
         for text in (page(shown), animation_page(shown)):
