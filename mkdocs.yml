@@ -51,6 +51,7 @@ nav:
       - Recipes: guides/recipes.md
       - Learn and teach: guides/teaching.md
       - Your data: guides/custom_data.md
+      - Fine-tuning across sites: guides/fine_tuning.md
       - Compare and tune: guides/comparing.md
       - Your cluster: guides/your_cluster.md
       - Averaging and graphs: guides/averaging.md

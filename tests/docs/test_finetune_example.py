@@ -1,5 +1,7 @@
 """The example of a pretrained model runs, if its libraries and weights are on this machine."""
 
+import os
+import subprocess
 import sys
 
 import pytest
@@ -28,3 +30,27 @@ def test_it_lowers_the_loss(tmp_path):
     assert done.returncode == 0, done.stderr
     losses = gossim.Results.open(tmp_path / "runs" / "finetune").probes["train_loss"]
     assert losses.iloc[-1] < losses.iloc[0]
+
+
+@pytest.mark.system
+def test_the_guide_on_sites_leads_to_an_adapter_and_a_cost(tmp_path):
+    pytest.importorskip("peft", reason="needs the extra gossim[lora]")
+    copy_examples(tmp_path, "sites.py")
+    search_path = os.pathsep.join([str(ROOT), *sys.path])
+    command = [sys.executable, "sites.py"]
+    done = subprocess.run(
+        command,
+        cwd=tmp_path,
+        env=ENVIRONMENT | {"PYTHONPATH": search_path},
+        capture_output=True,
+        text=True,
+        timeout=1800,
+    )
+    assert done.returncode == 0, done.stderr
+    assert "The initial test loss is" in done.stdout
+    assert "Name: cost" in done.stdout
+
+    results = gossim.Results.open(tmp_path / "runs" / "sites")
+    assert len(results.sites) == 3 * 2 * 4
+    assert (tmp_path / "adapter" / "adapter_model.safetensors").stat().st_size < 10**6
+    assert sum(path.stat().st_size for path in (tmp_path / "runs").rglob("*")) < 20 * 10**6
