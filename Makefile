@@ -1,9 +1,9 @@
 # make run        runs the straggler scenario
 # make lint       checks style, formatting, spelling and types
 # make quick      tests the invariants, both executors, closed forms and one command, in about half a minute
-# make test       lints, then runs the quick tests of every part, in about 12 processor minutes
+# make test       lints, then runs the quick tests of every part, in about 11 minutes on two cores
 # make test-system runs the costly tests, and those that need processes, a browser or a notebook
-# make release-check runs the further cases that a release must pass; TESTS=tests/theory runs one part
+# make release-check runs the further cases that a release must pass, and resumes; TESTS=tests/theory runs one part
 # make test-slow  runs only the further cases, in hours
 # make test-all   runs every test, whole grids and long statistics included
 # make docs       builds the pages and the reference into site/; open site/index.html
@@ -84,7 +84,7 @@ test-system: $(READY)
 release-check: $(READY)
 	@echo "Left to make test-slow: the tests that install other environments, and the slow cases that this version has not drawn."
 	@echo "Tests that lack a program, a data set or a GPU are skipped, and named at the end."
-	$(PYTEST) -m 'slow and release and not installs' $(TESTS)
+	OMP_NUM_THREADS=1 $(BIN)/python -m tools.release_check --jobs $(JOBS) $(TESTS)
 
 test-slow: $(READY)
 	$(PYTEST) -m slow $(TESTS)

@@ -104,6 +104,19 @@ FLOAT32 = {"7_a_small_language_model"}
 """Notebooks whose training amplifies rounding, which in float32 depends on the processor."""
 
 
+def as_printed(number, relative=0):
+    """Allow one unit of the last decimal, because another processor may round the other way. An integer is exact."""
+    decimals = len(number.partition(".")[2])
+    return pytest.approx(float(number), rel=relative, abs=1.01 * 10**-decimals if decimals else 0)
+
+
+def test_a_number_may_differ_by_one_unit_of_its_last_decimal():
+    assert as_printed("2.7") == 2.8
+    assert as_printed("2.70") != 2.8
+    assert as_printed("2.7") != 2.9
+    assert as_printed("27") != 28
+
+
 @pytest.mark.sample("5_choosing_for_a_cluster")
 @pytest.mark.system
 @pytest.mark.release
@@ -121,8 +134,8 @@ def test_a_notebook_runs_and_prints_what_it_stores(path: Path, tmp_path: Path) -
         needs_the_text_of_the_pages()
     printed, shown = (re.split(NUMBER, page(notebook)[0]) for notebook in (tmp_path / path.name, path))
     assert printed[::2] == shown[::2]
-    close = 0.03 if path.stem in FLOAT32 else 0
-    assert [*map(float, printed[1::2])] == pytest.approx([*map(float, shown[1::2])], rel=close, abs=0)
+    relative = 0.03 if path.stem in FLOAT32 else 0
+    assert [*map(float, printed[1::2])] == [as_printed(number, relative) for number in shown[1::2]]
 
 
 @pytest.mark.slow
