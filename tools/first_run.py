@@ -1,4 +1,4 @@
-"""Run the first scenario, and copy its output into the README and the tutorial: `python -m tools.first_run`."""
+"""Run the first scenario, and copy its output into the tutorial: `python -m tools.first_run`."""
 
 import os
 import re
@@ -30,7 +30,6 @@ def main() -> None:
         plain = printed_paragraphs(f"{out}/plain", "--jobs=1")
         varied = printed_paragraphs(f"{out}/varied", VARIED)
         by_weight = printed_paragraphs(f"{out}/varied", VARIED, "--metric=largest_alpha")
-    replace_outputs("README.md", plain[:2])
     replace_outputs("docs/tutorials/first_run.md", plain[:3], varied[:3], by_weight[:1])
 
 

@@ -171,14 +171,15 @@ def test_the_straggler_scenario_ends_with_a_table_and_figures(straggler: tuple[g
 
 
 @pytest.mark.system
-def test_the_readme_shows_what_the_first_run_prints(straggler: tuple[gossim.Results, str, Path]) -> None:
+def test_the_readme_and_the_tutorial_say_what_the_first_run_prints(straggler: tuple[gossim.Results, str, Path]) -> None:
     """`python -m tools.first_run` refreshes it. Other processors round differently, so numbers may differ."""
     assert command_of_the_readme("run") == ["run", "scenarios/straggler.yaml"]
-    (shown,) = blocks(README, "text")
-    printed = "\n\n".join(straggler[1].split("\n\n")[:2])
+    shown = blocks(page("tutorials/first_run"), "text")[0]
+    printed = "\n\n".join(straggler[1].split("\n\n")[:3])
     assert without_numbers(shown) == without_numbers(printed)
     assert numbers_in(shown) == pytest.approx(numbers_in(printed), rel=0.1)
-    assert shown in page("tutorials/first_run")
+    time_s, speedup = re.findall(r"in (\S+) s, (\S+)× faster", shown)[0]
+    assert f"in {time_s} s of simulated time, {speedup}× faster" in README
 
 
 @pytest.mark.slow
