@@ -35,7 +35,7 @@ class Measured(NamedTuple):
 
 def table_of(name: str, rows: list[Row]) -> str:
     """Return the table of one result. Without rows, it has only the source's values."""
-    unrun = [(v.arm, v.measure.label, v.printed, v.kind, "not run", "–", "–") for v in RESULTS[name].values]
+    unrun = [(v.arm, v.measure.label, v.text, v.kind, "–", "–", "not run") for v in RESULTS[name].values]
     lines = [HEADINGS, ["---"] * len(HEADINGS), *([row.cells() for row in rows] or unrun)]
     return "\n".join(f"| {' | '.join(cells)} |" for cells in lines)
 

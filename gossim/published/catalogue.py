@@ -24,6 +24,7 @@ from .measures import (
     times_logged,
     value_at,
     variance,
+    worst_accuracy,
 )
 
 _output = partial(Value, kind="authors' output")
@@ -371,6 +372,27 @@ FEDAVG_SAMPLING = Published(
     slow="about three minutes",
 )
 
+_WORST_WORKER = worst_accuracy("worst worker's test accuracy, %", probes=2)
+
+RELAYSGD = Published(
+    "RelaySGD, D-PSGD and quasi-global momentum train VGG-11 on CIFAR-10, with 16 workers whose classes differ",
+    "Vogels et al. 2021, arXiv:2110.04175. The values are means of 3 seeds for α = 0.01. They are stored in the table "
+    "cifar10-rings of paper-figures/table_2_cifar_results.ipynb in epfml/relaysgd (e1e332b).",
+    (
+        _output("relay_chain", _WORST_WORKER, "88.4", within=0.3),
+        _output("dpsgd_ring", _WORST_WORKER, "53.9", within=7.4),
+        _output("qg_ring", _WORST_WORKER, "63.3", within=8.1),
+    ),
+    (
+        "We have not run this experiment at full size.",
+        "Each worker's test accuracy is averaged over epochs 196 and 200. The measure is the lowest of these averages.",
+        "The ± is the largest known distance of one of the authors' seeds from their mean. We read the seeds from "
+        "the marks in their table, which omits those below 60%. Three seeds can understate the spread.",
+        "The random draws differ from the authors', including the partition of the data.",
+    ),
+    slow="hours, and needs a GPU",
+)
+
 RESULTS: dict[str, Published] = {
     "relaysum_quadratics": RELAYSUM,
     "ringmaster_quadratic": RINGMASTER,
@@ -386,5 +408,6 @@ RESULTS: dict[str, Published] = {
     "dynamic_averaging": DYNAMIC_AVERAGING,
     "fedavg_fashion": FEDAVG,
     "fedavg_sampling": FEDAVG_SAMPLING,
+    "relaysgd_vgg11": RELAYSGD,
 }
 """The published results, by the name of their scenario."""

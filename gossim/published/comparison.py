@@ -6,7 +6,7 @@ import math
 import statistics
 from collections.abc import Iterator, Sequence
 from decimal import Decimal
-from typing import TYPE_CHECKING, Literal, NamedTuple
+from typing import TYPE_CHECKING, Any, Literal, NamedTuple
 
 from .measures import Measure
 
@@ -54,6 +54,11 @@ class Value(NamedTuple):
     within: float = 0.0
     seeds: int = 0
     cause: str = "unexplained"
+
+    @property
+    def text(self) -> str:
+        """The number with its uncertainty, if it has one."""
+        return f"{self.printed} ± {self.within:g}" if self.within else self.printed
 
     @property
     def tolerance(self) -> float:
@@ -136,7 +141,6 @@ class Row(NamedTuple):
         value = self.value
         if value is None:
             return self.arm, self.measure.label, "–", "–", measured, "–", self.verdict
-        source = f"{value.printed} ± {value.within:g}" if value.within else value.printed
         share = sum(self.samples) / len(self.samples) / float(value.printed) - 1
         if not math.isfinite(share):
             difference = "–"
@@ -144,7 +148,7 @@ class Row(NamedTuple):
             difference = f"{share:+.2%}"
         else:
             difference = "0%"
-        return self.arm, self.measure.label, source, value.kind, measured, difference, self.verdict
+        return self.arm, self.measure.label, value.text, value.kind, measured, difference, self.verdict
 
 
 def compare(name: str, published: Published, results: Results) -> list[Row]:
@@ -175,7 +179,8 @@ def _rows(name: str, published: Published, results: Results, shipped: dict[str, 
 
 def _experiment(arm: Arm) -> object:
     """Return the settings that decide an arm's measures."""
-    return arm.model_dump(mode="json", exclude={"probe", "device", "save_models"}), arm.probe.grid
+    ignored: dict[str, Any] = {"probe": True, "device": True, "save_models": True, "problem": {"data": {"directory"}}}
+    return arm.model_dump(mode="json", exclude=ignored), arm.probe.grid
 
 
 def _mean_and_error(samples: Sequence[float]) -> str:

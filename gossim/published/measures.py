@@ -75,6 +75,18 @@ def times_logged(label: str, name: str, worker: int) -> Measure:
     return Measure(label, measure, "logs")
 
 
+def worst_accuracy(label: str, probes: int) -> Measure:
+    """Measure the test accuracy of the worst worker in percent, after averaging each worker's over the last probes."""
+
+    def measure(own_models: pd.DataFrame, arm: Arm) -> float:
+        last = own_models.groupby("worker").tail(probes)
+        if len(last) < probes * arm.workers:
+            return math.nan
+        return 100 * float(last.groupby("worker")["test_accuracy"].mean().min())
+
+    return Measure(label, measure, "own_models")
+
+
 def first_below(label: str, curve: Curve, threshold: float, clock: Curve = steps) -> Measure:
     """Measure the `clock` at the first probe below a threshold."""
 

@@ -12,6 +12,7 @@ from support.commands import ROOT, TERMINAL, gossim_command
 pytestmark = pytest.mark.system
 
 NAMES = sorted(path.stem for path in (ROOT / "scenarios" / "published").glob("*.yaml"))
+TOO_LONG = ("fedavg_fashion", "fedavg_sampling", "relaysgd_vgg11")
 PAGE = (ROOT / "docs" / "reference" / "api" / "published.md").read_text(encoding="utf-8")
 
 
@@ -69,7 +70,7 @@ def test_bad_input_is_rejected_before_anything_runs(arguments, message, tmp_path
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("name", [name for name in NAMES if name not in ("fedavg_fashion", "fedavg_sampling")])
+@pytest.mark.parametrize("name", [name for name in NAMES if name not in TOO_LONG])
 def test_a_run_gives_the_verdicts_of_the_page(name):
     on_page = rows_of(PAGE.partition(f"## {name}\n")[2].partition("\n## ")[0])
     printed = rows_of(gossim_command("reproduce", name, "--jobs=1").stdout)
