@@ -128,6 +128,14 @@ def weighted(request: pytest.FixtureRequest) -> dict[str, Any]:
     return ALGORITHMS[request.param]
 
 
+@pytest.fixture(params=[None, 0.0, pytest.param(0.3, marks=pytest.mark.slow)], ids=["constant", "from_zero", "warmup"])
+def eta(request: pytest.FixtureRequest):
+    """A learning rate that is constant, or that warms up and drops."""
+    from support.published import Rate
+
+    return Rate(request.param)
+
+
 @pytest.fixture
 def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Return an empty working directory from which modules can be imported. They are forgotten after the test."""
@@ -187,6 +195,15 @@ def swept(tmp_path_factory: pytest.TempPathFactory):
     out = tmp_path_factory.mktemp("sweeps") / "small"
     with drawn():
         return gossim.sweep(sweep_of(SWEPT), out=out, jobs=1), out
+
+
+@pytest.fixture
+def computed(monkeypatch, tmp_path):
+    """The tasks that have been computed and stored. The test runs in its own directory."""
+    from support.stored import record_tasks
+
+    monkeypatch.chdir(tmp_path)
+    return record_tasks(monkeypatch)
 
 
 @pytest.fixture

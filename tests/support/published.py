@@ -5,7 +5,7 @@ from __future__ import annotations
 import heapq
 import math
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 import numpy as np
 
@@ -25,6 +25,31 @@ RING = (np.eye(M) + CYCLE + CYCLE.T) / 3
 
 
 TOP: dict[str, Any] = {"compression": {"name": "top_k", "fraction": 0.4}, "error_feedback": 1.0}
+
+
+class Rate(NamedTuple):
+    """A learning rate of ETA. With a `start` factor, it warms up for 5 steps, and drops tenfold at step 10."""
+
+    start: float | None = None
+    progress: str = "run"
+
+    def section(self, rate: float = ETA) -> dict[str, Any]:
+        """Return the `optimizer` of a scenario."""
+        if self.start is None:
+            return {"learning_rate": rate}
+        drop = {"name": "milestones", "at_steps": [10]}
+        schedule = {"name": "warmup", "over_steps": 5, "start_factor": self.start, "then": drop}
+        return {"learning_rate": rate, "schedule": schedule, "progress": self.progress}
+
+    def factor(self, step: float) -> float:
+        if self.start is None:
+            return 1.0
+        if step < 5:
+            return self.start + (1 - self.start) * step / 5
+        return 1.0 if step < 10 else 0.1
+
+    def __call__(self, step: float) -> float:
+        return ETA * self.factor(step)
 
 
 def largest(v: Vectors, fraction: float = 0.4) -> Vectors:
@@ -55,7 +80,9 @@ class Memory:
 class Run:
     """A run of at least K gradients per worker. `gradients(k, x)` checks that worker m took its k-th one at x_m."""
 
-    def __init__(self, algorithm: dict[str, Any], **sections: Any):
+    def __init__(self, algorithm: dict[str, Any], eta: Rate | None = None, **sections: Any):
+        if eta is not None:
+            sections["optimizer"] = eta.section()
         sections = {**UNEVEN, "until": {"gradient_steps": (K + 5) * M}, "topology": "ring", **sections}
         self.problem, self.world, self.rows = observed(seed=7, algorithm=algorithm, **sections)
         self.start = np.tile(self.problem.initial().numpy(), (M, 1))

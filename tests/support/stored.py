@@ -17,6 +17,7 @@ import pandas as pd
 
 from gossim import Results, Scenario, load
 from gossim.optimizers import OPTIMIZERS
+from gossim.runner.stored.task_store import TaskStore
 from gossim.scenario.arm import Arm
 from gossim.scenario.shared import Shared
 from support.commands import ROOT, gossim_command
@@ -106,6 +107,14 @@ def succeed(command: str) -> str:
     process = gossim_command(*command.split(), cwd=Path.cwd())
     assert process.returncode == 0, process.stderr
     return process.stdout
+
+
+def record_tasks(monkeypatch) -> list:
+    """Return a list that receives each task that is computed and stored from now on."""
+    tasks = []
+    add = TaskStore.add
+    monkeypatch.setattr(TaskStore, "add", lambda store, task, outcome: (tasks.append(task), add(store, task, outcome)))
+    return tasks
 
 
 def computed_work() -> dict[Path, int]:

@@ -15,7 +15,7 @@ from gossim import ScenarioError
 from gossim.algorithms.acid import AcceleratedPair
 from support.engine import random_stream
 from support.graphs import acid_constants
-from support.published import ETA, K, M, Run
+from support.published import K, M, Rate, Run
 from support.scenarios import only_arm
 from support.several import advance, scattered
 
@@ -121,12 +121,12 @@ def test_without_momentum_it_is_adpsgd_with_exchanges_at_random_times() -> None:
     np.testing.assert_allclose([reference.rows[w.row].numpy() for w in world.workers], x, rtol=1e-10, atol=1e-11)
 
 
-def test_acid_follows_its_published_pseudo_code() -> None:
+def test_acid_follows_its_published_pseudo_code(eta: Rate) -> None:
     """Algorithm 1, in no time: (x, x̃) ← exp(s [[−η, η], [η, −η]]) (x, x̃) before each event, which is a gradient of one
     worker or an exchange of two. The unit of time is the mean of the gradients that a worker has finished."""
     exchanges = 1.5
-    run = Run({"name": "acid", "exchanges_per_gradient": exchanges}, network=IMMEDIATE)
-    eta, alpha = constants(M, exchanges)
+    run = Run({"name": "acid", "exchanges_per_gradient": exchanges}, eta, network=IMMEDIATE)
+    mixing, alpha = constants(M, exchanges)
     x, tilde, since, at = run.start.copy(), run.start.copy(), np.zeros(M), run.start.copy()
     uniform = [iter(random_stream(7, "peers", m).random(4096)) for m in range(M)]
     took = [0.1 * np.exp(0.4 * random_stream(7, "compute", m).standard_normal(512)) for m in range(M)]
@@ -136,7 +136,7 @@ def test_acid_follows_its_published_pseudo_code() -> None:
         return float(np.mean(took[m][: max(1, count[m])]))
 
     def mix(m: int, now: float) -> None:
-        over = (1 - math.exp(-2 * eta * (now - since[m]) / unit(m))) / 2
+        over = (1 - math.exp(-2 * mixing * (now - since[m]) / unit(m))) / 2
         x[m], tilde[m] = (1 - over) * x[m] + over * tilde[m], (1 - over) * tilde[m] + over * x[m]
         since[m] = now
 
@@ -159,7 +159,8 @@ def test_acid_follows_its_published_pseudo_code() -> None:
         else:
             point, gradient = (each.numpy() for each in run.problem.seen[m, count[m] - 1])
             np.testing.assert_allclose(point, at[m], rtol=1e-8, atol=1e-9)  # the clock counts whole picoseconds
-            x[m], tilde[m] = x[m] - ETA * gradient, tilde[m] - ETA * gradient
+            step = eta((sum(count) - 1) // M) * gradient
+            x[m], tilde[m] = x[m] - step, tilde[m] - step
             at[m] = x[m]
         heapq.heappush(queue, following(m, now))
     assert talked > K * M

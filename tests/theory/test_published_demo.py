@@ -29,13 +29,13 @@ def direction(momenta, blocks, kept):
 
 
 @pytest.mark.parametrize("barrier", [True, False])
-def test_demo_without_the_sign(barrier):
+def test_demo_without_the_sign(barrier, eta):
     ring = {"name": "ring", "events": True, "barrier": barrier}
-    run = Run({"name": "demo", "top_k": 2, "beta": 0.9, "sign": False, "collective": ring})
+    run = Run({"name": "demo", "top_k": 2, "beta": 0.9, "sign": False, "collective": ring}, eta)
     x, momenta = run.start, np.zeros_like(run.start)
     for k in range(K):
-        momenta = 0.9 * momenta + ETA * run.checked_gradients(k, x)
-        x = x - direction(momenta, [np.arange(5)], 2)
+        momenta = 0.9 * momenta + eta(k) * run.checked_gradients(k, x)
+        x = x - eta.factor(k) * direction(momenta, [np.arange(5)], 2)
 
 
 def test_demo_cuts_each_tensor_into_blocks():

@@ -28,32 +28,34 @@ def test_moshpit_averages_along_the_lines_of_a_grid(workers, side, axes, p):
     np.testing.assert_allclose(iterates(9, 3, **averaging(x[0]), algorithm=algorithm)[..., 0], x, **EXACT)
 
 
-def test_gradient_tracking_that_steps_first():
+def test_gradient_tracking_that_steps_first(eta):
     task = Quadratics(5)
     x, y = [task.start], task.gradients(task.start)
-    for _ in range(8):
-        x.append(ring(5) @ (x[-1] - task.rate * y))
+    for k in range(12):
+        x.append(ring(5) @ (x[-1] - eta(k) * y))
         y = ring(5) @ y + task.gradients(x[-1]) - task.gradients(x[-2])
     algorithm = {"name": "gradient_tracking", "order": "adapt_then_combine"}
-    np.testing.assert_allclose(iterates(8, **task.sections, algorithm=algorithm, topology="ring"), x, **EXACT)
+    sections = task.sections | {"optimizer": eta.section()}
+    np.testing.assert_allclose(iterates(12, **sections, algorithm=algorithm, topology="ring"), x, **EXACT)
 
 
-def test_relay_sgd_counts_the_start_for_workers_not_yet_heard():
+def test_relay_sgd_counts_the_start_for_workers_not_yet_heard(eta):
     """On a star, the parameters of another leaf are one round old, and those of the centre are new."""
     task, hops = Quadratics(5), np.where(np.outer(*[np.arange(5) > 0] * 2), 2, 1) - np.eye(5, dtype=int)
     x, stepped = [task.start], [task.start]
-    for _ in range(6):
-        stepped.append(x[-1] - task.rate * task.gradients(x[-1]))
+    for k in range(12):
+        stepped.append(x[-1] - eta(k) * task.gradients(x[-1]))
         x.append(np.array([np.mean([stepped[-max(1, hops[i, j])][j] for j in range(5)], axis=0) for i in range(5)]))
     algorithm = {"name": "relay_sgd", "start_rule": "initial"}
-    np.testing.assert_allclose(iterates(6, **task.sections, algorithm=algorithm, topology="star"), x, **EXACT)
+    sections = task.sections | {"optimizer": eta.section()}
+    np.testing.assert_allclose(iterates(12, **sections, algorithm=algorithm, topology="star"), x, **EXACT)
     with pytest.raises(ScenarioError, match="with faults, use counts"):
         scenario(algorithm=algorithm | {"timeout_s": 1}, faults=[{"name": "crash", "workers": [1], "at_s": 1}])
 
 
 @pytest.mark.parametrize("workers", [1, 4])
 @pytest.mark.parametrize("rule", ["old", "new"])
-def test_the_restart_rules_of_rennala(rule, workers):
+def test_the_restart_rules_of_rennala(rule, workers, eta):
     task, times = Quadratics(workers), np.sqrt([0.2, 0.3, 0.5, 0.7])[:workers]
     versions, batch, x = [task.start[0]], [], []
     due = [(time_s, m, 0) for m, time_s in enumerate(times)]
@@ -63,11 +65,12 @@ def test_the_restart_rules_of_rennala(rule, workers):
             if version == before:
                 batch.append(task.gradients(versions[version])[m])
             if len(batch) == 3:
-                versions, batch = [*versions, versions[-1] - task.rate * np.mean(batch, axis=0)], []
+                rate = eta(3 * before / workers if workers > 1 else before)
+                versions, batch = [*versions, versions[-1] - rate * np.mean(batch, axis=0)], []
             heapq.heappush(due, (now_s + times[m], m, before if rule == "old" else len(versions) - 1))
         x.append(versions[-1])
     slow = [{"workers": [m], "factor": float(time_s / times[0])} for m, time_s in enumerate(times)]
-    sections = {**task.sections, "compute": {"time_s": float(times[0]), "stragglers": slow}}
+    sections = {**task.sections, "optimizer": eta.section(), "compute": {"time_s": float(times[0]), "stragglers": slow}}
     algorithm = {"name": "rennala", "batch_gradients": 3, "restart_rule": rule}
     np.testing.assert_allclose(iterates(12, **sections, algorithm=algorithm)[:, -1], x, **EXACT)
 

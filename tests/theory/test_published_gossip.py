@@ -10,7 +10,7 @@ import pytest
 
 from gossim import RunError, ScenarioError
 from support.engine import random_stream
-from support.published import ETA, RING, K, M, Run
+from support.published import RING, K, M, Rate, Run
 from support.registry import TOPOLOGIES
 from support.scenarios import only_arm, world_of
 from support.several import observed
@@ -27,66 +27,73 @@ BIASED: dict[str, Any] = {
 """Workers with an optimum each, on a ring, without noise."""
 
 
-def test_d2_follows_its_published_equations() -> None:
+def test_d2_follows_its_published_equations(eta: Rate) -> None:
     """Tang et al. 2018: x₁ = W (x₀ − γ g₀); x_{t+1} = W (2 x_t − x_{t−1} − γ g_t + γ g_{t−1})."""
-    run = Run({"name": "d2"})
+    run = Run({"name": "d2"}, eta)
     x, g = run.start, run.checked_gradients(0, run.start)
-    old, x = x, RING @ (x - ETA * g)
+    old, x = x, RING @ (x - eta(0) * g)
     for k in range(1, K):
         new = run.checked_gradients(k, x)
-        old, x = x, RING @ (2 * x - old - ETA * new + ETA * g)
+        old, x = x, RING @ (2 * x - old - eta(k) * new + eta(k - 1) * g)
         g = new
 
 
-def test_exact_diffusion_follows_its_published_equations() -> None:
+def test_exact_diffusion_follows_its_published_equations(eta: Rate) -> None:
     """Yuan et al. 2019: ψ ← w − μ g; φ ← ψ + w − ψ_before; w ← Ā φ, Ā = (I + A)/2."""
-    run = Run({"name": "exact_diffusion"})
+    run = Run({"name": "exact_diffusion"}, eta)
     w, before = run.start, run.start
     for k in range(K):
-        psi = w - ETA * run.checked_gradients(k, w)
+        psi = w - eta(k) * run.checked_gradients(k, w)
         w, before = LAZY @ (psi + w - before), psi
 
 
-def test_extra_follows_its_published_equations() -> None:
+def test_extra_follows_its_published_equations(eta: Rate) -> None:
     """Shi et al. 2015: x¹ = W x⁰ − α ∇f(x⁰); x^{k+2} = (I + W) x^{k+1} − W̃ x^k − α (∇f(x^{k+1}) − ∇f(x^k))."""
-    run = Run({"name": "extra"})
+    run = Run({"name": "extra"}, eta)
     old, g = run.start, run.checked_gradients(0, run.start)
-    x = RING @ old - ETA * g
+    x = RING @ old - eta(0) * g
     for k in range(1, K):
         new = run.checked_gradients(k, x)
-        old, x = x, x + RING @ x - LAZY @ old - ETA * (new - g)
+        old, x = x, x + RING @ x - LAZY @ old - eta(k) * new + eta(k - 1) * g
         g = new
 
 
-def test_quasi_global_momentum_follows_its_published_equations() -> None:
+@pytest.mark.parametrize("nesterov", [False, True])
+def test_quasi_global_momentum_follows_its_published_equations(nesterov: bool, eta: Rate) -> None:
     """Lin et al. 2021: m̂ = β m + g; x ← W (x − η m̂); m ← β m + (1 − β)(x_old − x_new)/η."""
     beta = 0.7
-    run = Run({"name": "qg_dsgdm", "beta": beta})
+    run = Run({"name": "qg_dsgdm", "beta": beta, "nesterov": nesterov}, eta)
     x, m = run.start, np.zeros_like(run.start)
     for k in range(K):
-        new = RING @ (x - ETA * (beta * m + run.checked_gradients(k, x)))
-        x, m = new, beta * m + (1 - beta) * (x - new) / ETA
+        g = run.checked_gradients(k, x)
+        direction = g + beta * (beta * m + g) if nesterov else beta * m + g
+        new = RING @ (x - eta(k) * direction)
+        if eta(k):
+            m = beta * m + (1 - beta) * (x - new) / eta(k)
+        x = new
 
 
-def test_decentlam_follows_its_published_equations() -> None:
+def test_decentlam_follows_its_published_equations(eta: Rate) -> None:
     """Yuan et al. 2021: g̃ = x/γ − W (x − γ g)/γ; m ← β m + g̃; x ← x − γ m."""
     beta = 0.8
-    run = Run({"name": "decentlam", "beta": beta})
+    run = Run({"name": "decentlam", "beta": beta}, eta)
     x, m = run.start, np.zeros_like(run.start)
     for k in range(K):
-        m = beta * m + x / ETA - RING @ (x - ETA * run.checked_gradients(k, x)) / ETA
-        x = x - ETA * m
+        g = run.checked_gradients(k, x)
+        if eta(k):
+            m = beta * m + x / eta(k) - RING @ (x - eta(k) * g) / eta(k)
+        x = x - eta(k) * m
 
 
-def test_gossipgrad_follows_its_published_rotation() -> None:
+def test_gossipgrad_follows_its_published_rotation(eta: Rate) -> None:
     """After each step, a worker averages with the one 2^(t mod 3) places behind it in a circle.
 
     The circle is drawn again every 3 rounds.
     """
-    run = Run({"name": "gossipgrad"})
+    run = Run({"name": "gossipgrad"}, eta)
     x = run.start
     for k in range(K):
-        half = x - ETA * run.checked_gradients(k, x)
+        half = x - eta(k) * run.checked_gradients(k, x)
         circle = random_stream(7, "rotation", k // 3).permutation(M).tolist()
         heard = [circle[(circle.index(m) - 2 ** (k % 3)) % M] for m in range(M)]
         x = (half + half[heard]) / 2
@@ -195,17 +202,17 @@ def test_base_k_defines_its_weights() -> None:
 
 
 @pytest.mark.parametrize("group_size", [2, 3])
-def test_noloco_follows_its_published_equations(group_size: int) -> None:
+def test_noloco_follows_its_published_equations(group_size: int, eta: Rate) -> None:
     """Δ = θ − φ; δ ← α δ + β mean(Δ) + γ (mean(φ) − φ); φ ← φ + δ; θ ← φ, with means over a group drawn each time."""
     alpha, beta, gamma, period = 0.5, 0.6, 0.4, 4
     algorithm = {
         "name": "noloco", "period": period, "outer_momentum": alpha, "outer_rate": beta, "consensus_rate": gamma,
         "group_size": group_size,
     }  # fmt: skip
-    run = Run(algorithm)
+    run = Run(algorithm, eta)
     theta, phi, delta = run.start, run.start, np.zeros_like(run.start)
     for k in range(K):
-        theta = theta - ETA * run.checked_gradients(k, theta)
+        theta = theta - eta(k) * run.checked_gradients(k, theta)
         if (k + 1) % period == 0:
             order = random_stream(7, "matching", k // period).permutation(M)
             mean = np.zeros((M, M))
@@ -216,14 +223,15 @@ def test_noloco_follows_its_published_equations(group_size: int) -> None:
             theta = phi = phi + delta
 
 
-def test_slowmo_follows_its_published_equations() -> None:
+def test_slowmo_follows_its_published_equations(eta: Rate) -> None:
     """Wang et al. 2019, algorithm 1 over D-PSGD: u ← β u + (x − x̄)/γ; x ← x − α γ u, every τ steps."""
     alpha, beta, period = 0.9, 0.5, 4
-    run = Run({"name": "slowmo", "period": period, "slow_rate": alpha, "slow_momentum": beta})
+    run = Run({"name": "slowmo", "period": period, "slow_rate": alpha, "slow_momentum": beta}, eta)
     x, anchor, u = run.start, run.start[0], np.zeros_like(run.start[0])
     for k in range(K):
-        x = RING @ (x - ETA * run.checked_gradients(k, x))
+        x = RING @ (x - eta(k) * run.checked_gradients(k, x))
         if (k + 1) % period == 0:
-            u = beta * u + (anchor - x.mean(axis=0)) / ETA
-            anchor = anchor - alpha * ETA * u
+            rate = np.mean([eta(k - back) for back in range(period)])
+            u = beta * u + (anchor - x.mean(axis=0)) / rate
+            anchor = anchor - alpha * rate * u
             x = np.tile(anchor, (M, 1))

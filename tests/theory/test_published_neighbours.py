@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from gossim import ScenarioError
-from support.published import ETA, IMMEDIATE, RING, K, M, Run, ends, taken
+from support.published import IMMEDIATE, RING, K, M, Run, ends, taken
 from support.registry import TOPOLOGIES
 from support.scenarios import only_arm
 
@@ -21,23 +21,23 @@ def redrawn(nodes, degree):
 
 
 @pytest.mark.parametrize("period", [1, 3])
-def test_swift_averages_with_the_last_received_parameters(period):
-    run = Run({"name": "swift", "local_steps": period}, network=IMMEDIATE)
+def test_swift_averages_with_the_last_received_parameters(period, eta):
+    run = Run({"name": "swift", "local_steps": period}, eta, network=IMMEDIATE)
     x, public, count = run.start.copy(), run.start.copy(), [0] * M
-    for m in itertools.islice(ends(7), K * M):
+    for n, m in enumerate(itertools.islice(ends(7), K * M)):
         gradient = taken(run.problem, m, count[m], x[m])
         count[m] += 1
         if count[m] % period == 0:
             public[m] = x[m]
             x[m] = RING[m] @ public
-        x[m] -= ETA * gradient
+        x[m] -= eta(n // M) * gradient
 
 
-def test_swift_can_send_before_its_gradient():
-    run = Run({"name": "swift", "order": "send_first"}, network=IMMEDIATE)
+def test_swift_can_send_before_its_gradient(eta):
+    run = Run({"name": "swift", "order": "send_first"}, eta, network=IMMEDIATE)
     x, count = run.start.copy(), [0] * M
-    for m in itertools.islice(ends(7), K * M):
-        x[m] = RING[m] @ x - ETA * taken(run.problem, m, count[m], x[m])  # every neighbour has sent its present x
+    for n, m in enumerate(itertools.islice(ends(7), K * M)):
+        x[m] = RING[m] @ x - eta(n // M) * taken(run.problem, m, count[m], x[m])  # every neighbour has sent its x
         count[m] += 1
 
 
@@ -48,12 +48,12 @@ TREES = {
 
 
 @pytest.mark.parametrize(("topology", "period"), [("ring", 1), ("complete", 1), ("complete", 2)])
-def test_relay_sgd_is_the_mean_of_delayed_parameters(topology, period):
+def test_relay_sgd_is_the_mean_of_delayed_parameters(topology, period, eta):
     """Without any messages: each link beyond the first delays by a round."""
-    run = Run({"name": "relay_sgd", "local_steps": period}, topology=topology)
+    run = Run({"name": "relay_sgd", "local_steps": period}, eta, topology=topology)
     x, past = run.start, []
     for k in range(K):
-        x = x - ETA * run.checked_gradients(k, x)
+        x = x - eta(k) * run.checked_gradients(k, x)
         if (k + 1) % period:
             continue
         past.append(x.copy())
@@ -70,12 +70,12 @@ def test_relay_sgd_is_the_mean_of_delayed_parameters(topology, period):
         {"name": "dpsgd", "order": "adapt_then_combine"},
     ],
 )
-def test_el_oracle_averages_on_a_new_graph_in_each_round(algorithm):
+def test_el_oracle_averages_on_a_new_graph_in_each_round(algorithm, eta):
     topology = {"name": "redrawn_regular", "degree": 2} if algorithm["name"] == "dpsgd" else "complete"
-    run, graphs = Run({**algorithm, "local_steps": 2}, topology=topology), redrawn(M, 2)
+    run, graphs = Run({**algorithm, "local_steps": 2}, eta, topology=topology), redrawn(M, 2)
     x = run.start
     for k in range(K):
-        x = x - ETA * run.checked_gradients(k, x)
+        x = x - eta(k) * run.checked_gradients(k, x)
         if k % 2:
             x = np.array([x[[m, *graphs.neighbours(m, k // 2)]].sum(axis=0) / 3 for m in range(M)])
 
@@ -86,11 +86,11 @@ def test_redrawn_graphs_shrink_disagreement_as_their_gap_says():
     assert np.mean(left) == pytest.approx((1 - graphs.spectral_gap()) ** 2, abs=5 * np.std(left) / 20)
 
 
-def test_shatter_averages_each_coordinate_over_its_copies():
-    run, graphs = Run({"name": "shatter", "degree": 3}), redrawn(2 * M, 3)
+def test_shatter_averages_each_coordinate_over_its_copies(eta):
+    run, graphs = Run({"name": "shatter", "degree": 3}, eta), redrawn(2 * M, 3)
     x = run.start
     for k in range(K):
-        x = x - ETA * run.checked_gradients(k, x)
+        x = x - eta(k) * run.checked_gradients(k, x)
         total, copies = x.copy(), np.ones_like(x)
         for sender, receiver in graphs.graph(k).to_directed().edges:
             half = HALVES[sender % 2]

@@ -9,7 +9,7 @@ import numpy as np
 import pytest
 
 from support.engine import random_stream
-from support.published import ETA, IMMEDIATE, SAME, UNEVEN, Cluster, K, M, Run, taken
+from support.published import IMMEDIATE, SAME, UNEVEN, Cluster, K, M, Rate, Run, taken
 from support.scenarios import only_arm, world_of
 from support.several import DIM
 
@@ -23,7 +23,7 @@ def seconds(m: int, slow: bool) -> np.ndarray:
 
 
 @pytest.mark.parametrize(("backup", "gap"), [(0, 1), (1, 1), (1, 3), (2, 4)])
-def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
+def test_hop_follows_its_published_waiting_times(backup: int, gap: int, eta: Rate) -> None:
     """Luo et al. 2019: begins b(r), a latency L, and all times by max and plus; on a ring, W_ij = 1/3.
 
     m_i(r) = max(b_i(r) + X_i(r), the time of the (2 − backup)-th message of round r);  of those that have come by then
@@ -31,7 +31,7 @@ def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
     """
     latency, rounds = 0.03, 18
     network = {"latency_s": latency, "bandwidth_bytes_per_s": None}
-    run = Run({"name": "hop", "backup": backup, "gap": gap}, network=network, until={"time_s": 20}, **SLOW)
+    run = Run({"name": "hop", "backup": backup, "gap": gap}, eta, network=network, until={"time_s": 20}, **SLOW)
     took = np.array([seconds(m, slow=True) for m in range(M)])
     begins, x, alone = np.zeros((rounds + 1, M)), run.start, 0
     for r in range(rounds):
@@ -43,7 +43,7 @@ def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
             mixed[i] = max([begins[r, i] + took[i, r], *on_complete[: 2 - backup]])
             heard = [j for j in neighbours if begins[r, j] + latency <= mixed[i]]
             alone += len(heard) < 2
-            x[i] = np.mean([old[j] for j in (i, *heard)], axis=0) - ETA * gradients[i]
+            x[i] = np.mean([old[j] for j in (i, *heard)], axis=0) - eta(r) * gradients[i]
         for i in range(M):
             late = [begins[r + 1 - gap, j] + latency for j in ((i - 1) % M, (i + 1) % M)] if r + 1 >= gap else []
             begins[r + 1, i] = max([mixed[i], *late])
@@ -54,14 +54,14 @@ def test_hop_follows_its_published_waiting_times(backup: int, gap: int) -> None:
 
 
 @pytest.mark.parametrize("compression", ["none", {"name": "quantize", "bits": 4}])
-def test_sparta_workers_average_the_same_coordinates(compression: Any) -> None:
+def test_sparta_workers_average_the_same_coordinates(compression: Any, eta: Rate) -> None:
     """Two of five numbers in each step, drawn for all workers alike; the others stay, and so does the mean."""
-    run, averaged = Run({"name": "sparta", "fraction": 0.4, "compression": compression}), np.zeros(DIM)
+    run, averaged = Run({"name": "sparta", "fraction": 0.4, "compression": compression}, eta), np.zeros(DIM)
     x = run.start
     for k in range(K):
-        stepped, after = x - ETA * run.checked_gradients(k, x), run.problem.points(k + 1).numpy()
+        stepped, after = x - eta(k) * run.checked_gradients(k, x), run.problem.points(k + 1).numpy()
         changed = (abs(after - stepped) > 1e-9).any(axis=0)
-        assert changed.sum() == 2
+        assert changed.sum() == 2 or not eta(k)  # at the rate 0, the workers are still equal
         averaged += changed
         np.testing.assert_allclose(after.mean(axis=0), stepped.mean(axis=0), **SAME)
         x = np.where(changed, stepped.mean(axis=0), stepped) if compression == "none" else after
@@ -69,20 +69,20 @@ def test_sparta_workers_average_the_same_coordinates(compression: Any) -> None:
 
 
 @pytest.mark.parametrize(("group_size", "lead"), [(2, None), (2, 1), (3, 0)])
-def test_prague_follows_its_published_pseudo_code(group_size: int, lead: int | None) -> None:
+def test_prague_follows_its_published_pseudo_code(group_size: int, lead: int | None, eta: Rate) -> None:
     """Luo et al. 2020: who asks without a group has all divided that have none, but those far behind it."""
     steps, period = K * M, 2
     algorithm = {"name": "prague", "group_size": group_size, "period": period, "lead": lead}
-    run = Run(algorithm, network=IMMEDIATE, until={"gradient_steps": steps}, **SLOW)
+    run = Run(algorithm, eta, network=IMMEDIATE, until={"gradient_steps": steps}, **SLOW)
     took = [iter(seconds(m, slow=True)) for m in range(M)]
     queue = [(next(took[m]), m) for m in range(M)]
     heapq.heapify(queue)
     x, count, averages, divisions, left_out = [*run.start], [0] * M, [0] * M, 0, 0
     group_of: dict[int, list[int]] = {}
     on_complete: set[int] = set()
-    for _ in range(steps):
+    for n in range(steps):
         now, m = heapq.heappop(queue)
-        x[m] = x[m] - ETA * taken(run.problem, m, count[m], x[m])
+        x[m] = x[m] - eta(n // M) * taken(run.problem, m, count[m], x[m])
         count[m] += 1
         again = [m]
         if count[m] % period == 0:
@@ -112,10 +112,11 @@ def test_prague_follows_its_published_pseudo_code(group_size: int, lead: int | N
 
 
 @pytest.mark.parametrize("trigger", ["solo", "majority"])
-def test_eager_sgd_follows_its_published_pseudo_code(trigger: str) -> None:
+def test_eager_sgd_follows_its_published_pseudo_code(trigger: str, eta: Rate) -> None:
     """Li et al. 2020: the sum of what has come when the first does, or the one drawn; the rest is in the next."""
     steps = 60
-    run = Run({"name": "eager_sgd", "trigger": trigger}, network=IMMEDIATE, until={"gradient_steps": steps}, **SLOW)
+    algorithm = {"name": "eager_sgd", "trigger": trigger}
+    run = Run(algorithm, eta._replace(progress="own"), network=IMMEDIATE, until={"gradient_steps": steps}, **SLOW)
     took = [iter(seconds(m, slow=True)) for m in range(M)]
     queue = [(next(took[m]), m) for m in range(M)]
     heapq.heapify(queue)
@@ -135,7 +136,7 @@ def test_eager_sgd_follows_its_published_pseudo_code(trigger: str) -> None:
         missed -= {m}
         drawn = int(random_stream(SEED, "initiator", number).integers(M))
         if waiting and (trigger == "solo" or drawn in waiting):
-            x, moved, number = x - ETA * np.sum(buffer, axis=0) / M, moved + len(buffer), number + 1
+            x, moved, number = x - eta(number) * np.sum(buffer, axis=0) / M, moved + len(buffer), number + 1
             missed |= set(range(M)) - set(waiting) - set(again)
             buffer, again, waiting = [], again + waiting, []
         for j in again:
@@ -147,7 +148,9 @@ def test_eager_sgd_follows_its_published_pseudo_code(trigger: str) -> None:
 
 @pytest.mark.parametrize("average", ["norm_and_direction", "mean"])
 @pytest.mark.parametrize(("quorum", "grace_s"), [(2, 0.0), (3, 0.15), (5, 0.0)])
-def test_decoupled_diloco_follows_its_published_pseudo_code(quorum: int, grace_s: float, average: str) -> None:
+def test_decoupled_diloco_follows_its_published_pseudo_code(
+    quorum: int, grace_s: float, average: str, eta: Rate
+) -> None:
     """All learners send Δ = θ̂ − θ_m for the fragment of the syncer's round. The syncer steps along what a quorum has
     sent, and the grace window lets others in. A change that took n steps with batches of b counts n b²."""
     steps, period, parts, mix, rate, mu = K * M, 4, 2, 0.25, 0.6, 0.8
@@ -157,7 +160,7 @@ def test_decoupled_diloco_follows_its_published_pseudo_code(quorum: int, grace_s
         "mix": mix, "outer_rate": rate, "outer_momentum": mu, "average": average,
     }  # fmt: skip
     problem = {"model": {"name": "quadratic", "dim": DIM}, "batch_size": batches}
-    run = Run(algorithm, network=IMMEDIATE, until={"gradient_steps": steps}, problem=problem)
+    run = Run(algorithm, eta, network=IMMEDIATE, until={"gradient_steps": steps}, problem=problem)
     theta, velocity = run.start[0].copy(), np.zeros(DIM)
     x, anchors, begun, outer = run.start.copy(), run.start.copy(), np.zeros((M, parts), int), 0
     opened, merged, next_round, since_report = -1, [-1] * parts, [0] * M, [0] * M
@@ -176,9 +179,9 @@ def test_decoupled_diloco_follows_its_published_pseudo_code(quorum: int, grace_s
         merged[p] = max(round_ for _, _, round_ in held[p].values())
         weights /= weights.sum()
         change = weights @ changes
-        if average != "mean":
+        if average != "mean" and changes.any():
             norms = np.linalg.norm(changes, axis=1)
-            direction = weights @ (changes / norms[:, None])
+            direction = weights @ (changes / np.where(norms, norms, 1)[:, None])
             change = weights @ norms * direction / np.linalg.norm(direction)
         part = ranges[p]
         velocity[part] = mu * velocity[part] + change
@@ -188,12 +191,12 @@ def test_decoupled_diloco_follows_its_published_pseudo_code(quorum: int, grace_s
             box[p] = theta[part].copy()
 
     ends, count = cluster.ends(), [0] * M
-    for _ in range(steps):
+    for step in range(steps):
         m, number = next(ends)
         for p in range(parts):
             if (late := due[p]) is not None and late < cluster.now:
                 merge(p)
-        x[m] = x[m] - ETA * taken(run.problem, m, number, x[m])
+        x[m] = x[m] - eta(step // M) * taken(run.problem, m, number, x[m])
         count[m] += 1
         for p, fresh in mail[m].items():
             x[m][ranges[p]] = (1 - mix) * fresh + mix * x[m][ranges[p]]

@@ -11,22 +11,24 @@ import pytest
 
 from gossim import ScenarioError
 from support.engine import table_rows
-from support.published import ETA, IMMEDIATE, SAME, TOP, UNEVEN, Cluster, K, M, Memory, Run, Vectors, ends, taken
+from support.published import ETA, IMMEDIATE, SAME, TOP, UNEVEN, Cluster, K, M, Memory, Rate, Run, Vectors, ends, taken
 from support.scenarios import only_arm, world_of
 from support.several import DIM, observed
 
 STEPS = K * M
 
 
-@pytest.mark.sample("2-True-True", "4-False-False", "4-False-True", "1000-False-False")
+@pytest.mark.sample(
+    "constant-2-True-True", "constant-4-False-False", "from_zero-4-False-True", "constant-1000-False-False"
+)
 @pytest.mark.parametrize("compresses", [False, True])
 @pytest.mark.parametrize("stop", [True, False])
 @pytest.mark.parametrize("bound", [2, 4, 1000])
-def test_ringmaster_follows_its_published_pseudo_code(bound: int, stop: bool, compresses: bool) -> None:
+def test_ringmaster_follows_its_published_pseudo_code(bound: int, stop: bool, compresses: bool, eta: Rate) -> None:
     """Maranjyan et al. 2025: x ← x − γ g; the delays of others grow by 1; those that reach R stop, or are dropped."""
     algorithm = {"name": "ringmaster", "delay_bound": bound, "stop": stop, "gradient_scale": 0.5}
     algorithm, memory = {**algorithm, **(TOP if compresses else {})}, Memory(compresses, DIM)
-    run = Run(algorithm, network=IMMEDIATE, until={"gradient_steps": STEPS})
+    run = Run(algorithm, eta, network=IMMEDIATE, until={"gradient_steps": STEPS})
     x, cluster, delays, stopped, steps = run.start[0], Cluster(), [0] * M, 0, 0
     at = [x] * M
     for m in range(M):
@@ -35,7 +37,7 @@ def test_ringmaster_follows_its_published_pseudo_code(bound: int, stop: bool, co
         gradient = taken(run.problem, m, number, at[m])
         sent = memory.sent(m, gradient, counts=delays[m] < bound)
         if delays[m] < bound:
-            x = x - ETA * 0.5 * sent
+            x = x - eta(steps / M) * 0.5 * sent
             steps += 1
             delays = [delay + 1 for delay in delays]
         if steps == STEPS:
@@ -51,12 +53,12 @@ def test_ringmaster_follows_its_published_pseudo_code(bound: int, stop: bool, co
 
 @pytest.mark.parametrize("compresses", [False, True])
 @pytest.mark.parametrize("stop", [True, False])
-def test_rennala_follows_its_published_pseudo_code(stop: bool, compresses: bool) -> None:
+def test_rennala_follows_its_published_pseudo_code(stop: bool, compresses: bool, eta: Rate) -> None:
     """Tyurin, Richtárik 2023: gradients at x^k are collected until there are B; others are dropped, or given up."""
     batch = 4
     algorithm = {"name": "rennala", "batch_gradients": batch, "stop": stop, **(TOP if compresses else {})}
     memory = Memory(compresses, DIM)
-    run = Run(algorithm, network=IMMEDIATE, until={"gradient_steps": STEPS})
+    run = Run(algorithm, eta, network=IMMEDIATE, until={"gradient_steps": STEPS})
     x, cluster, version, buffer, dropped = run.start[0], Cluster(), 0, [], 0
     at = [(x, 0)] * M
     for m in range(M):
@@ -70,7 +72,7 @@ def test_rennala_follows_its_published_pseudo_code(stop: bool, compresses: bool)
         buffer += [sent] if of == version else []
         anew = [m]
         if len(buffer) == batch:
-            x, version, buffer = x - ETA * np.mean(buffer, axis=0), version + 1, []
+            x, version, buffer = x - eta(version * batch / M) * np.mean(buffer, axis=0), version + 1, []
             anew = list(range(M)) if stop else anew
         for other in anew:
             at[other] = x, version
@@ -79,19 +81,21 @@ def test_rennala_follows_its_published_pseudo_code(stop: bool, compresses: bool)
     assert (dropped > 10) == (not stop)
 
 
-def test_single_worker_rennala_steps_along_mean_gradients() -> None:
-    problem, world, _ = observed(algorithm={"name": "rennala", "batch_gradients": 3}, workers=1)
+def test_single_worker_rennala_steps_along_mean_gradients(eta: Rate) -> None:
+    problem, world, _ = observed(
+        algorithm={"name": "rennala", "batch_gradients": 3}, workers=1, optimizer=eta.section()
+    )
     x = problem.initial().numpy()
     for k in range(0, 36, 3):
-        x = x - ETA * np.mean([taken(problem, 0, k + i, x) for i in range(3)], axis=0)
+        x = x - eta(k // 3) * np.mean([taken(problem, 0, k + i, x) for i in range(3)], axis=0)
     assert world.gradient_steps == 42
 
 
-def test_delay_adaptive_downpour_scales_its_rate_as_published() -> None:
+def test_delay_adaptive_downpour_scales_its_rate_as_published(eta: Rate) -> None:
     """Mishchenko et al. 2022: a rate of γ M/max(M, δ), here with a worker that is 12.5 times slower than the others."""
     slow = {"stragglers": [{"workers": [0], "factor": 12.5}], **UNEVEN["compute"]}
     algorithm = {"name": "downpour", "delay_adaptive": True}
-    run = Run(algorithm, network=IMMEDIATE, until={"gradient_steps": STEPS}, compute=slow)
+    run = Run(algorithm, eta, network=IMMEDIATE, until={"gradient_steps": STEPS}, compute=slow)
     x, version, cluster, held_back = run.start[0], 0, Cluster(), 0
     cluster.seconds[0] = (12.5 * seconds for seconds in cluster.seconds[0])
     at = [(x, 0)] * M
@@ -102,7 +106,7 @@ def test_delay_adaptive_downpour_scales_its_rate_as_published() -> None:
         point, known = at[m]
         stale = version - known
         held_back += stale > M
-        x, version = x - ETA * M / max(M, stale) * taken(run.problem, m, number, point), version + 1
+        x, version = x - eta(version / M) * M / max(M, stale) * taken(run.problem, m, number, point), version + 1
         at[m] = x, version
         cluster.begin(m)
     np.testing.assert_allclose(run.rows.numpy()[-1], x, **SAME)
@@ -155,17 +159,17 @@ def test_rennala_of_equal_workers_is_synchronous() -> None:
     assert versions({"name": "rennala", "batch_gradients": 5, "stop": True}, 5, 0.1, 5.05) == 50
 
 
-def local_steps_with(algorithm: dict[str, Any], server: Callable[[Any, Any, Any, int], Any]) -> None:
+def local_steps_with(algorithm: dict[str, Any], server: Callable[[Any, Any, Any, int], Any], eta: Rate) -> None:
     """Compare a run with workers that take local steps and a `server(x, x at which one began, y, staleness)`, which
     returns its new x, or x itself where it does not move."""
-    run = Run(algorithm, network=IMMEDIATE, until={"gradient_steps": STEPS})
+    run = Run(algorithm, eta, network=IMMEDIATE, until={"gradient_steps": STEPS})
     x, cluster, version = run.start[0], Cluster(), 0
     begun, y, known, count = [x] * M, [x] * M, [0] * M, [0] * M
     for m in range(M):
         cluster.begin(m)
-    for _ in range(STEPS):
+    for n in range(STEPS):
         m, number = next(cluster.ends())
-        y[m] = y[m] - ETA * taken(run.problem, m, number, y[m])
+        y[m] = y[m] - eta(n // M) * taken(run.problem, m, number, y[m])
         count[m] += 1
         if count[m] % algorithm["local_steps"] == 0:
             moved = server(x, begun[m], y[m], version - known[m])
@@ -178,7 +182,7 @@ def local_steps_with(algorithm: dict[str, Any], server: Callable[[Any, Any, Any,
 
 
 @pytest.mark.parametrize("weight", ["square_root", "none"])
-def test_fedbuff_follows_its_published_pseudo_code(weight: str) -> None:
+def test_fedbuff_follows_its_published_pseudo_code(weight: str, eta: Rate) -> None:
     """Nguyen et al. 2021, algorithm 1: x ← x − η_g Σ s(τ) Δ / K, for every K changes."""
     buffer: list[Any] = []
 
@@ -191,11 +195,11 @@ def test_fedbuff_follows_its_published_pseudo_code(weight: str) -> None:
         return x
 
     algorithm = {"name": "fedbuff", "local_steps": 2, "buffer": 3, "server_rate": 0.8, "staleness_weight": weight}
-    local_steps_with(algorithm, server)
+    local_steps_with(algorithm, server, eta)
 
 
 @pytest.mark.parametrize("staleness", ["polynomial", "hinge", "constant"])
-def test_fedasync_follows_its_published_equations(staleness: str) -> None:
+def test_fedasync_follows_its_published_equations(staleness: str, eta: Rate) -> None:
     """Xie et al. 2019: x ← (1 − α_τ) x + α_τ y."""
     weigh = {
         "polynomial": lambda stale: (1 + stale) ** -0.7,
@@ -206,13 +210,13 @@ def test_fedasync_follows_its_published_equations(staleness: str) -> None:
     def server(x: Any, begun: Any, y: Any, stale: int) -> Any:
         return (1 - 0.6 * weigh(stale)) * x + 0.6 * weigh(stale) * y
 
-    local_steps_with({"name": "fedasync", "local_steps": 3, "staleness": staleness, "a": 0.7, "b": 2}, server)
+    local_steps_with({"name": "fedasync", "local_steps": 3, "staleness": staleness, "a": 0.7, "b": 2}, server, eta)
 
 
 @pytest.mark.parametrize("spread", [0.0, 0.2])
-def test_delayed_nesterov_follows_its_published_equations(spread: float) -> None:
+def test_delayed_nesterov_follows_its_published_equations(spread: float, eta: Rate) -> None:
     """Liu et al. 2024, algorithm 3."""
-    eta, beta, n = 0.5, 0.6, 3
+    rate, beta, n = 0.5, 0.6, 3
     state: dict[str, Any] = {"t": 0, "m": np.zeros(DIM), "total": np.zeros(DIM)}
 
     def server(x: Any, begun: Any, y: Any, stale: int) -> Any:
@@ -220,14 +224,14 @@ def test_delayed_nesterov_follows_its_published_equations(spread: float) -> None
         state["total"], state["t"] = state["total"] + g, state["t"] + 1
         if state["t"] % n == 0:
             state["m"], state["total"] = beta * state["m"] + state["total"] / n, np.zeros(DIM)
-            return x - eta * ((1 - spread * n + spread) * beta * state["m"] + g / n)
-        return x - eta * (spread * beta * state["m"] + g / n)
+            return x - rate * ((1 - spread * n + spread) * beta * state["m"] + g / n)
+        return x - rate * (spread * beta * state["m"] + g / n)
 
     algorithm = {
-        "name": "async_local_sgd", "local_steps": 2, "delay": n, "server_rate": eta, "server_momentum": beta,
+        "name": "async_local_sgd", "local_steps": 2, "delay": n, "server_rate": rate, "server_momentum": beta,
         "spread": spread,
     }  # fmt: skip
-    local_steps_with(algorithm, server)
+    local_steps_with(algorithm, server, eta)
 
 
 NO_MOMENTUM = {"name": "async_local_sgd", "delay": 1, "server_rate": 0.2, "server_momentum": 0.0}
@@ -304,9 +308,9 @@ def test_k_batch_async_takes_the_published_time() -> None:
     assert end_s / count == pytest.approx(expected, abs=5 * expected * spread / math.sqrt(batch * count))
 
 
-def test_ringleader_steps_once_for_each_worker_in_a_round() -> None:
+def test_ringleader_steps_once_for_each_worker_in_a_round(eta: Rate) -> None:
     """Algorithm 1: collect until all are in the table; then M steps, while a second table fills."""
-    run = Run({"name": "ringleader", "gradient_scale": 0.5}, network=IMMEDIATE)
+    run = Run({"name": "ringleader", "gradient_scale": 0.5}, eta, network=IMMEDIATE)
     x, at, count, order = run.start[0], [*run.start], [0] * M, ends(7)
     table: list[list[Vectors]] = [[] for _ in range(M)]
     later: list[list[Vectors]] = [[] for _ in range(M)]
@@ -319,7 +323,7 @@ def test_ringleader_steps_once_for_each_worker_in_a_round() -> None:
         if not waiting and all(table):
             waiting = set(range(M))
         if m in waiting:
-            x = at[m] = x - 0.5 * ETA * np.mean([np.mean(own, axis=0) for own in table], axis=0)
+            x = at[m] = x - 0.5 * eta(used / M) * np.mean([np.mean(own, axis=0) for own in table], axis=0)
             steps, used = steps + 1, sum(count) - sum(map(len, later))
             waiting.remove(m)
             if not waiting:

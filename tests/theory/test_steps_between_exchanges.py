@@ -12,7 +12,7 @@ import gossim
 from gossim.testing import check_algorithm
 from support import algorithms, published, registry
 from support.engine import random_stream
-from support.published import ETA, IMMEDIATE, UNEVEN, M, ends
+from support.published import IMMEDIATE, UNEVEN, M, Rate, ends
 from support.scenarios import scenario
 from support.several import observed
 
@@ -25,9 +25,11 @@ W, EYE = torch.from_numpy(published.RING), torch.eye(M, dtype=torch.float64)
 class Loop:
     """A run, and the gradients of a loop beside it, which must be taken at the same points."""
 
-    def __init__(self, name, sections=(), **parameters):
+    def __init__(self, eta, name, sections=(), **parameters):
+        self.eta = eta
         algorithm = {"name": name, "local_steps": H, **parameters}
         sections = {**UNEVEN, "until": {"gradient_steps": (ROUNDS + 4) * H * M}, "topology": "ring", **dict(sections)}
+        sections.setdefault("optimizer", eta.section())
         self.problem = observed(seed=7, noise=0.0, algorithm=algorithm, **sections)[0]
         self.start, self.steps = self.problem.initial().repeat(M, 1), [0] * M
 
@@ -41,9 +43,17 @@ class Loop:
     def gradients(self, x):
         return torch.stack([self.gradient(m, row) for m, row in enumerate(x)])
 
-    def descend(self, x, steps=H, drift=0, rate=ETA):
+    def rate(self):
+        """Return the learning rate of the next step of all workers."""
+        return self.eta(self.steps[0])
+
+    def mean_rate(self, steps):
+        """Return the mean learning rate of the last steps."""
+        return np.mean([self.eta(self.steps[0] - 1 - back) for back in range(steps)])
+
+    def descend(self, x, steps=H, drift=0, scale=1):
         for _ in range(steps):
-            x = x - rate * self.gradients(x) + drift
+            x = x - scale * self.rate() * self.gradients(x) + drift
         return x
 
 
@@ -63,36 +73,36 @@ MATRICES = {
 
 
 @pytest.mark.parametrize("name", MATRICES)
-def test_steps_and_then_an_average(name):
+def test_steps_and_then_an_average(name, eta):
     parameters, matrix = MATRICES[name]
-    loop = Loop(name, **parameters)
+    loop = Loop(eta, name, **parameters)
     x = loop.start
     for r in range(ROUNDS):
         x = matrix(r) @ loop.descend(x)
 
 
 @pytest.mark.parametrize(("name", "parameters"), [("dpsgd", {}), ("hop", {"backup": 0})])
-def test_an_average_during_the_last_step(name, parameters):
-    loop = Loop(name, **parameters)
+def test_an_average_during_the_last_step(name, parameters, eta):
+    loop = Loop(eta, name, **parameters)
     x = loop.start
     for _ in range(ROUNDS):
         x = loop.descend(x, H - 1)
-        x = W @ x - ETA * loop.gradients(x)
+        x = W @ x - loop.rate() * loop.gradients(x)
 
 
-def test_gradient_tracking_with_local_updates():
-    loop = Loop("gradient_tracking")
+def test_gradient_tracking_with_local_updates(eta):
+    loop = Loop(eta, "gradient_tracking")
     x = loop.start
     y = g = loop.gradients(x)
-    for matrix in [EYE, EYE, W] * ROUNDS:
-        x = matrix @ x - ETA * y
+    for k, matrix in enumerate([EYE, EYE, W] * ROUNDS):
+        x = matrix @ x - eta(k) * y
         old, g = g, loop.gradients(x)
         y = matrix @ y + g - old
 
 
 @pytest.mark.parametrize(("name", "matrix"), [("d2", W), ("exact_diffusion", (W + EYE) / 2)])
-def test_local_exact_diffusion(name, matrix):
-    loop = Loop(name)
+def test_local_exact_diffusion(name, matrix, eta):
+    loop = Loop(eta, name)
     x, y = loop.start, 0
     for _ in range(ROUNDS):
         phi = loop.descend(x, drift=-y / H)
@@ -100,8 +110,8 @@ def test_local_exact_diffusion(name, matrix):
         y = y + phi - x
 
 
-def test_extra():
-    loop = Loop("extra")
+def test_extra(eta):
+    loop = Loop(eta, "extra")
     x, c = loop.start, 0
     for _ in range(ROUNDS):
         x, c = loop.descend(x, drift=c / H) + W @ x - x, c + (W @ x - x) / 2
@@ -110,49 +120,52 @@ def test_extra():
 @pytest.mark.sample("extra")
 @pytest.mark.parametrize("name", ["gradient_tracking", "d2", "exact_diffusion", "extra"])
 def test_corrected_methods_still_reach_the_exact_optimum(name):
-    problem = Loop(name, {"until": {"gradient_steps": 2500}, "optimizer": {"learning_rate": 0.025}}).problem
+    sections = {"until": {"gradient_steps": 2500}, "optimizer": {"learning_rate": 0.025}}
+    problem = Loop(Rate(), name, sections).problem
     assert (problem.points(problem.whole_steps - 1) - problem.optima.mean(dim=0)).abs().max() < 1e-4
 
 
-def test_quasi_global_momentum():
-    loop = Loop("qg_dsgdm", beta=0.7)
-    x, v = loop.start, 0
+def test_quasi_global_momentum(eta):
+    loop = Loop(eta, "qg_dsgdm", beta=0.7)
+    x, m = loop.start, 0
     for _ in range(ROUNDS):
-        new = W @ (loop.descend(x) - 0.7 * v)
-        x, v = new, 0.7 * v + 0.3 * (x - new)
+        stepped = loop.descend(x)
+        rate = loop.mean_rate(H)
+        new = W @ (stepped - rate * 0.7 * m)
+        x, m = new, 0.7 * m + 0.3 * (x - new) / rate
 
 
-def test_decentlam():
-    loop = Loop("decentlam", beta=0.7)
-    x, v = loop.start, 0
+def test_decentlam(eta):
+    loop = Loop(eta, "decentlam", beta=0.7)
+    x, m = loop.start, 0
     for _ in range(ROUNDS):
-        v = 0.7 * v + x - W @ loop.descend(x)
-        x = x - v
+        m = 0.7 * m + (x - W @ loop.descend(x)) / loop.mean_rate(H)
+        x = x - loop.mean_rate(H) * m
 
 
-def test_slowmo():
-    loop = Loop("slowmo", period=2)
-    x, v = loop.start, 0
+def test_slowmo(eta):
+    loop = Loop(eta, "slowmo", period=2)
+    x, u = loop.start, 0
     for _ in range(ROUNDS // 2):
-        v = 0.7 * v + x - MEAN @ loop.descend(W @ loop.descend(x))
-        x = x - v
+        u = 0.7 * u + (x - MEAN @ loop.descend(W @ loop.descend(x))) / loop.mean_rate(2 * H)
+        x = x - loop.mean_rate(2 * H) * u
 
 
-def test_gradient_push_on_a_star():
-    loop, links = Loop("sgp", {"topology": "star"}), EYE.clone()
+def test_gradient_push_on_a_star(eta):
+    loop, links = Loop(eta, "sgp", {"topology": "star"}), EYE.clone()
     links[0] = links[:, 0] = 1
     u, w, push = loop.start, torch.ones(M, 1, dtype=torch.float64), links / links.sum(dim=0)
     for _ in range(ROUNDS):
         for _ in range(H):
-            u = u - ETA * loop.gradients(u / w)
+            u = u - loop.rate() * loop.gradients(u / w)
         u, w = push @ u, push @ w
 
 
-def test_overlapped_push():
-    loop = Loop("osgp")
+def test_overlapped_push(eta):
+    loop = Loop(eta, "osgp")
     x = loop.start
     for _ in range(ROUNDS):
-        x = loop.descend(x, rate=3 * ETA) / 3 + (W - EYE / 3) @ x
+        x = loop.descend(x, scale=3) / 3 + (W - EYE / 3) @ x
 
 
 ASYNCHRONOUS = {
@@ -164,8 +177,8 @@ ASYNCHRONOUS = {
 
 
 @pytest.mark.parametrize("name", ASYNCHRONOUS)
-def test_workers_that_do_not_wait(name):
-    loop = Loop(name, {"network": IMMEDIATE, "topology": "complete"}, **ASYNCHRONOUS[name])
+def test_workers_that_do_not_wait(name, eta):
+    loop = Loop(eta, name, {"network": IMMEDIATE, "topology": "complete"}, **ASYNCHRONOUS[name])
     uniform = [iter(random_stream(7, "peers", m).random(4096)) for m in range(M)]
     x, at, alpha, came = [*loop.start], [*loop.start], [1 / M] * M, [[] for _ in range(M)]
 
@@ -182,7 +195,7 @@ def test_workers_that_do_not_wait(name):
         came[m] = []
 
     for m in itertools.islice(ends(7), ROUNDS * H * M):
-        x[m] = x[m] - ETA * loop.gradient(m, at[m])
+        x[m] = x[m] - eta(sum(loop.steps) // M) * loop.gradient(m, at[m])
         if name == "epidemic" and loop.steps[m] % H == 0:
             came[peer(m)].append(x[m])
             x[m], came[m] = torch.stack([x[m], *came[m]]).mean(dim=0), []

@@ -11,7 +11,6 @@ import yaml
 from pandas.testing import assert_frame_equal
 
 import gossim
-from gossim.runner.stored.task_store import TaskStore
 from gossim.tables.columns import TABLES
 from support.commands import gossim_command
 from support.scenarios import BASE
@@ -22,15 +21,6 @@ pytestmark = pytest.mark.system
 ARMS = {"shared": "dpsgd", "own": {"algorithm": "allreduce", "optimizer": {"learning_rate": 0.2}}}
 FIRST = BASE | {"arms": ARMS, "repeats": 2, "save_models": "mean", "until": {"steps": 10}}
 THIRD = {"algorithm": "sgd", "probe": {"running_average": True}}
-
-
-@pytest.fixture
-def computed(monkeypatch, tmp_path):
-    tasks = []
-    add = TaskStore.add
-    monkeypatch.setattr(TaskStore, "add", lambda store, task, outcome: (tasks.append(task), add(store, task, outcome)))
-    monkeypatch.chdir(tmp_path)
-    return tasks
 
 
 def assert_fresh(path, data):
