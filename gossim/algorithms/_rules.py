@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Literal
 
 from ..cluster.byzantine import most_faulty
+from ..optimizers.schedules import Scheduler
 from ..timing.inspection.capabilities import is_strict
 from ..timing.nodes.group import BACKWARD_SHARE
 from ..timing.settings import Settings
@@ -119,6 +120,23 @@ def _invite_rules(options: Options, algorithm: Declarations, settings: Settings)
     yield Objection(rule if count is None else f"clients_per_round = {count}: {rule}", "reject")
 
 
+# Schedules.
+
+
+def _past_factor_rules(options: Options, algorithm: Declarations, settings: Settings) -> Iterator[Objection]:
+    optimizer = settings.optimizer
+    if optimizer is None:
+        return
+    for number, group in enumerate(optimizer.groups):
+        schedule = group.schedule
+        if isinstance(schedule, Scheduler):  # only the run shows whether it treats its groups alike
+            continue
+        if schedule is not None and schedule != optimizer.schedule:
+            rule = f"'{algorithm.name}' scales its momentum by one learning rate, so all groups need optimizer.schedule"
+            path = ("optimizer", "groups", number, "schedule")
+            yield Objection(f"{rule}; remove this key", "reject", path, schedule.name)
+
+
 # Noise and faulty workers, which are defined only for whole vectors.
 
 
@@ -163,5 +181,6 @@ RULES: dict[str, Callable[[Options, Any, Settings], Iterator[Objection]]] = {
     "group": group_rules,
     "invite": _invite_rules,
     "keep_inviting": _invite_rules,
+    "past_schedule_factor": _past_factor_rules,
 }
 """The rules of each method, as a function of its arguments by name."""
