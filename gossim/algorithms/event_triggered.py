@@ -27,10 +27,11 @@ class EventTriggered(Algorithm):
     model and the learning rate.
 
     Each worker starts by sending its neighbours a copy x̂_i = x_i of its parameters. Workers never wait. With
-    θ = `threshold`, d = `threshold_decay` and γ = `consensus_step`, a worker's k-th step is:
+    θ = `threshold`, d = `threshold_decay`, γ = `consensus_step`, and the factor f of the learning-rate schedule, a
+    worker's k-th step is:
 
         x_i ← x_i + γ Σ_j W_ij (x̂_j − x̂_i) − η ∇L^i(x_i)
-        if ‖x_i − x̂_i‖ > θ/k^d:  x̂_i ← x_i, and send it to the neighbours
+        if ‖x_i − x̂_i‖ > fθ/k^d:  x̂_i ← x_i, and send it to the neighbours
 
     x̂_j is the newest copy that worker i has received from neighbour j by the time it finishes its gradient. If worker
     i has no copy from a neighbour, that neighbour is left out of the sum. A worker that fails loses all its copies, and
@@ -41,7 +42,7 @@ class EventTriggered(Algorithm):
     shows what the threshold test adds. With random broadcasts, the neighbours' copies can become arbitrarily stale. If
     you lower the probability, also lower γ to keep the workers from diverging.
 
-    Invariant: after each test, ‖x_i − x̂_i‖ ≤ θ/k^d, under any latency and message loss. Averaging preserves the mean
+    Invariant: after each test, ‖x_i − x̂_i‖ ≤ fθ/k^d, under any latency and message loss. Averaging preserves the mean
     of all x_m under two conditions: all workers finish their steps at the same times, and every message arrives within
     one step. Under these conditions, θ = 0 and γ = 1 give D-PSGD. Unequal step times, slower messages, lost messages
     and failures all shift the mean. A lost message that the network does not resend leaves the receiver with an
@@ -49,15 +50,15 @@ class EventTriggered(Algorithm):
     Cost: one parameter vector to each neighbour per broadcast. A worker stores x̂_i and one vector per neighbour.
     Evidence: independent implementation read. SPARQ-SGD in OscarYau525/FSPDA (7268e8f, `pcode/optim/sparq_sgd.py`) also
     tests ‖x_i − x̂_i‖ after the gradient step, and has the same consensus term.
-    Differences: that code compresses the change of x̂_i, and starts with x̂_i = 0. That code's threshold is
-    proportional to the learning rate, with a factor that grows every ten epochs. Its workers wait for the broadcasts of
-    a step, and average before the next gradient. In gossim, the broadcasts travel during that gradient.
+    Differences: that code compresses the change of x̂_i, and starts with x̂_i = 0. Its θ grows every ten epochs.
+    Its workers wait for the broadcasts of a step, and average before the next gradient. In gossim, the broadcasts
+    travel during that gradient.
     Source: Singh, Data, George, Diggavi 2019 (SPARQ-SGD), arXiv:1910.14280.
 
     Attributes:
         threshold: A worker broadcasts its parameters when they have moved by more than this distance θ since its last
-            broadcast. Give either this key or `send_probability`.
-        threshold_decay: The exponent d with which the threshold shrinks to θ/k^d in step k; 0 keeps it constant.
+            broadcast. The learning-rate schedule also scales θ. Give either this key or `send_probability`.
+        threshold_decay: The exponent d with which the threshold shrinks by the factor 1/k^d in step k.
         consensus_step: The step size γ with which a worker moves towards its neighbours' copies.
         send_probability: If set, a worker broadcasts with this probability each time that it has averaged. Give either
             this key or `threshold`, but not both.
@@ -89,16 +90,17 @@ class EventTriggered(Algorithm):
                     copies[message.sender] = message
             pulls = (weights[peer] * (copy.vectors[0] - sent) for peer, copy in copies.items())
             w.x += self.consensus_step * sum(pulls, w.zeros())
+            factor = w.schedule_factor()
             w.step(gradient)
-            if (yield from self.triggers(w, w.x - sent)):
+            if (yield from self.triggers(w, w.x - sent, factor)):
                 sent = broadcast(w)
 
-    def triggers(self, w: Worker, drift: Vector) -> Generator[Any, Any, bool]:
-        """Return whether a worker broadcasts, given x_i − x̂_i. Use `yield from`."""
+    def triggers(self, w: Worker, drift: Vector, factor: float) -> Generator[Any, Any, bool]:
+        """Return whether a worker broadcasts, given x_i − x̂_i and f. Use `yield from`."""
         if self.threshold is None:
             yield w.end_of_instant()  # like a read, so that simultaneous steps use the same copies
             return bool(w.rng.random() < (self.send_probability or 0.0))
-        return bool((yield from w.read(drift.norm())) > self.threshold * w.steps**-self.threshold_decay)
+        return bool((yield from w.read(drift.norm())) > factor * self.threshold * w.steps**-self.threshold_decay)
 
     @model_validator(mode="after")
     def _has_one_trigger(self) -> Self:

@@ -43,13 +43,13 @@ def all_gradients(problem, x, step):
     return torch.stack([problem.gradient(row, m, step) for m, row in enumerate(x)])
 
 
-def event_triggered_loop(problem, threshold, decay, gamma):
+def event_triggered_loop(problem, threshold, decay, gamma, factor):
     x = problem.initial().repeat(M, 1)
     sent = x.clone()
     broadcasts = M
     for k in range(1, STEPS + 1):
-        x = x + gamma * (W @ sent - sent) - RATE * all_gradients(problem, x, k - 1)
-        triggered = (x - sent).norm(dim=1) > threshold / k**decay
+        x = x + gamma * (W @ sent - sent) - RATE * factor(k - 1) * all_gradients(problem, x, k - 1)
+        triggered = (x - sent).norm(dim=1) > factor(k - 1) * threshold / k**decay + 1e-12  # f may be 0
         sent[triggered] = x[triggered]
         if k < STEPS:  # the last ones are still under way
             broadcasts += int(triggered.sum())
@@ -58,11 +58,11 @@ def event_triggered_loop(problem, threshold, decay, gamma):
 
 @EXECUTORS
 @pytest.mark.parametrize(("threshold", "decay", "gamma"), [(0.6, 0.0, 1.0), (2.0, 0.5, 0.4)])
-def test_event_triggered_matches_its_loop(run, threshold, decay, gamma):
+def test_event_triggered_matches_its_loop(run, threshold, decay, gamma, eta):
     algorithm = {"name": "event_triggered", "threshold": threshold, "threshold_decay": decay, "consensus_step": gamma}
     network = {"latency_s": 1.0, "bandwidth_bytes_per_s": None}  # the longest with which every copy is in time
-    arm = arm_of(algorithm, topology="ring", network=network)
-    x, broadcasts = event_triggered_loop(gradients_of(arm), threshold, decay, gamma)
+    arm = arm_of(algorithm, topology="ring", network=network, optimizer=eta.section(RATE))
+    x, broadcasts = event_triggered_loop(gradients_of(arm), threshold, decay, gamma, eta.factor)
     _, stats, rows = run(arm)
     assert 2 * M < broadcasts < M * STEPS * 0.8
     assert_equal(rows[-1], x)
@@ -103,13 +103,13 @@ def test_exactly_one_trigger_is_needed(fields, message):
         arm_of({"name": "event_triggered", **fields})
 
 
-def dynamic_averaging_loop(problem, threshold, linear):
+def dynamic_averaging_loop(problem, threshold, linear, factor):
     last = problem.initial()
     x = last.repeat(M, 1)
     direction = torch.zeros_like(last)
     averages = 0
     for step in range(STEPS):
-        x = x - RATE * all_gradients(problem, x, step)
+        x = x - RATE * factor(step) * all_gradients(problem, x, step)
         if (x - last).square().sum(dim=1).mean() - linear * ((x - last) @ direction).mean() ** 2 > threshold:
             direction = torch.nn.functional.normalize(x.mean(dim=0) - last, dim=0)
             last = x.mean(dim=0)
@@ -120,20 +120,23 @@ def dynamic_averaging_loop(problem, threshold, linear):
 
 @EXECUTORS
 @pytest.mark.parametrize("estimate", ["naive", "linear"])
-def test_dynamic_averaging_matches_its_loop(run, estimate):
+def test_dynamic_averaging_matches_its_loop(run, estimate, eta):
     algorithm = {"name": "dynamic_averaging", "threshold": 0.15, "estimate": estimate}
     latency_s = 1 / 64
     network = {"latency_s": latency_s, "bandwidth_bytes_per_s": None}
     problem = {**PROBLEM, "data": {"name": "digits"}}  # with IID data, the drifts have a common direction
     loops = {
-        form: dynamic_averaging_loop(gradients_of(arm_of(algorithm, problem=problem)), 0.15, form == "linear")
+        form: dynamic_averaging_loop(
+            gradients_of(arm_of(algorithm, problem=problem)), 0.15, form == "linear", eta.factor
+        )
         for form in ("naive", "linear")
     }
     assert not torch.equal(loops["naive"][0], loops["linear"][0])
     x, averages = loops[estimate]
     end_s = STEPS + (STEPS + averages) * 2 * (M - 1) * latency_s
-    world, stats, rows = run(arm_of(algorithm, problem=problem, network=network, until={"time_s": end_s}))
-    assert 2 < averages < STEPS / 2
+    arm = arm_of(algorithm, problem=problem, network=network, until={"time_s": end_s}, optimizer=eta.section(RATE))
+    world, stats, rows = run(arm)
+    assert 2 <= averages < STEPS / 2
     assert_equal(rows[-1], x)
     assert world.summary().activity_s["computing"] == [STEPS] * M  # the next gradient begins exactly at the end
     numbers = 2 if estimate == "linear" else 1
@@ -170,8 +173,8 @@ def drawn(number, count, workers):
     return list(dict.fromkeys(int(random.integers(workers)) for _ in range(100)))[:count]
 
 
-def scaffold_loop(problem, samples, count, period, server_rate):
-    """Algorithm 1 of the paper with option II, with means that are weighted by `samples`."""
+def scaffold_loop(problem, samples, count, period, server_rate, factor):
+    """Algorithm 1 of the paper with means that are weighted by `samples`. At a constant rate, it is option II."""
     x = problem.initial()
     variates = x.new_zeros(len(samples), len(x))
     batches = Counter()
@@ -180,26 +183,30 @@ def scaffold_loop(problem, samples, count, period, server_rate):
         c = samples @ variates / samples.sum()
         y = x.repeat(len(samples), 1)
         for i in clients:
-            for _ in range(period):
-                y[i] -= RATE * (problem.gradient(y[i], i, batches[i]) - variates[i] + c)
+            gradients = []
+            for step in range(number * period, (number + 1) * period):
+                gradients.append(problem.gradient(y[i], i, batches[i]))
+                y[i] -= RATE * factor(step) * (gradients[-1] - variates[i] + c)
                 batches[i] += 1
-            variates[i] += (x - y[i]) / (period * RATE) - c
+            variates[i] = sum(gradients) / period
         x = x + server_rate * samples @ (y - x) / samples[clients].sum()
     return x
 
 
 @EXECUTORS
 @pytest.mark.parametrize(("workers", "count", "weighting"), [(50, 10, "equal"), (M, 3, "samples"), (M, None, "equal")])
-def test_scaffold_matches_its_loop(run, workers, count, weighting):
+def test_scaffold_matches_its_loop(run, workers, count, weighting, eta):
     algorithm = {"name": "scaffold", "period": 3, "clients_per_round": count, "server_rate": 0.8}
     network = {"latency_s": 0.25, "bandwidth_bytes_per_s": None}
     rounds = STEPS // 3
     problem = {**PROBLEM, "weighting": weighting}
-    arm = arm_of(algorithm, workers=workers, problem=problem, network=network, until={"time_s": rounds * 3.5})
+    until = {"time_s": rounds * 3.5}
+    arm = arm_of(algorithm, workers=workers, problem=problem, network=network, until=until, optimizer=eta.section(RATE))
     samples = arm.problem.sample_counts(workers, 0) if weighting == "samples" else [1] * workers
     count = count or workers
     _, stats, rows = run(arm)
-    assert_equal(rows[-1][-1], scaffold_loop(gradients_of(arm), torch.tensor(samples).double(), count, 3, 0.8))
+    x = scaffold_loop(gradients_of(arm), torch.tensor(samples).double(), count, 3, 0.8, eta.factor)
+    assert_equal(rows[-1][-1], x)
     messages = 2 * count * rounds
     assert stats[-1].gradient_steps == count * STEPS
     assert stats[-1].messages_sent == messages
