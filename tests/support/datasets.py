@@ -100,13 +100,13 @@ def token_file(path: Path, size_bytes: int) -> str:
     return str(path)
 
 
-def cifar_files(folder: Path) -> tuple[str, torch.Tensor, torch.Tensor]:
-    """Write 20 training images in CIFAR-10's format. Return the folder, the images from 0 to 1, and their labels."""
-    records = np.random.default_rng(0).integers(256, size=(6, 4, 3073), dtype=np.uint8)
+def cifar_files(folder: Path, per_file: int = 4) -> tuple[str, torch.Tensor, torch.Tensor]:
+    """Write random images in CIFAR-10's format. Return the folder, the training images in [0, 1], and their labels."""
+    records = np.random.default_rng(0).integers(256, size=(6, per_file, 3073), dtype=np.uint8)
     records[..., 0] %= 10
     for name, part in zip([*(f"data_batch_{n}" for n in range(1, 6)), "test_batch"], records, strict=True):
         part.tofile(folder / f"{name}.bin")
-    train = torch.from_numpy(records[:5].reshape(20, -1))
+    train = torch.from_numpy(records[:5].reshape(5 * per_file, -1))
     return str(folder), train[:, 1:].reshape(-1, 3, 32, 32).float() / 255, train[:, 0].long()
 
 

@@ -29,12 +29,14 @@ MODELS: dict[str, dict[str, Any]] = {
     "gosgd_cnn": {"name": "gosgd_cnn"},
     "lenet": {"name": "lenet"},
     "resnet": {"name": "resnet", "depth": 8, "width": 4},
+    "vgg": {"name": "vgg", "width": 1, "norm": "evonorm"},
     "gpt": {"name": "gpt", "layers": 1, "width": 8, "heads": 2},
 }
 DATA = {
     "linear": {"name": "diabetes"},
     "gosgd_cnn": {"name": "mnist5k"},
     "lenet": {"name": "mnist5k"},
+    "vgg": {"name": "mnist5k", "augment": {"padding": 2, "crop": 32}},
     "gpt": {"name": "python_source", "context": 4},
 }
 

@@ -20,7 +20,7 @@ from support.problems import initial_network, samples_of
 from support.registry import DATA, MODELS
 from support.scenarios import CPU, scenario
 
-MODEL_KEYS: dict[str, dict[str, Any]] = {"mlp": {"hidden": [7, 5]}}
+MODEL_KEYS: dict[str, dict[str, Any]] = {"mlp": {"hidden": [7, 5]}, "vgg": {"width": 2}}
 DATA_KEYS: list[dict[str, Any]] = [
     {"name": "digits"},
     {"name": "mnist5k"},
@@ -120,6 +120,8 @@ def test_message_sizes_are_right_for_every_model_and_data_set(data: dict[str, An
         problem = present(arm.problem)
         spec = present(problem.data)
         if model["name"] in ("gosgd_cnn", "lenet") and spec.shape[1:] != (28, 28):
+            continue
+        if model["name"] == "vgg" and spec.shape[1:] != (32, 32):
             continue
         if len(spec.shape) < {"resnet": 3, "lstm": 2}.get(model["name"], 1):
             continue  # which is refused: test_networks

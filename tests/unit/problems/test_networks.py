@@ -17,6 +17,7 @@ from gossim.problems.gradients.supervised import SupervisedProblem
 from gossim.testing import trajectory
 from support.engine import by_the_reference, bytes_of_a_message, gradients_of
 from support.problems import check_network, initial_network, same_dropout
+from support.registry import MODELS
 from support.scenarios import DIGITS, only_arm, scenario
 
 TOKENS = {"name": "text", "file": "a.txt", "context": 6}
@@ -49,6 +50,7 @@ CASES: dict[str, tuple[dict[str, Any], dict[str, Any], bool]] = {
     "lstm, dropout": ({"name": "lstm", "width": 6, "layers": 2, "dropout": 0.4}, DIGITS, False),
     "resnet": (RESNET, DIGITS, False),
     "resnet, batch norm": ({"name": "resnet", "depth": 14, "width": 3, "norm": "batch"}, DIGITS, False),
+    "resnet, evonorm": ({**RESNET, "norm": "evonorm", "shortcut": "projection"}, DIGITS, True),
     "attention, dropout": (own("drawn", parts=["attention", "gru"]), DIGITS, False),
     "linear layers, one frozen": ({"name": "support.drawn_networks:half_frozen"}, DIGITS, True),
     "frozen and lazy": (own("drawn", parts=["linear", "layer_norm"], frozen=[0], lazy=True), DIGITS, True),
@@ -112,12 +114,37 @@ def test_message_size_counts_only_trainable_parameters(case: str) -> None:
 
 def test_models_have_their_published_numbers_of_parameters() -> None:
     """ResNet-20 with shortcuts of option A (He et al., table 6: 0.27 million), and GPT-2 small (124,439,808)."""
-    from support.registry import MODELS
-
     resnet = MODELS["resnet"].model_validate({"name": "resnet", "depth": 20, "norm": "batch"})
     assert resnet.parameters((3, 32, 32), 10) == 269_722
     gpt = MODELS["gpt"].model_validate({"name": "gpt", "layers": 12, "width": 768, "heads": 12})
     assert gpt.parameters((1024,), 50257) == 124_439_808
+    assert MODELS["vgg"]().parameters((3, 32, 32), 10) == 9_750_922  # as in epfml/relaysgd
+
+
+@pytest.mark.parametrize("norm", ["none", "group", "batch", "evonorm"])
+@pytest.mark.parametrize("depth", [11, 13, 16, 19])
+def test_vgg_has_its_depth_and_counts_its_parameters(depth: int, norm: str) -> None:
+    model = MODELS["vgg"](depth=depth, width=2, norm=norm)
+    shape = 3, 32, 70
+    network = initial_network(model, shape, 7, 0)
+    assert sum(isinstance(layer, nn.Conv2d | nn.Linear) for layer in network) == depth
+    assert sum(p.numel() for p in network.parameters()) == model.parameters(shape, 7)
+    assert network(torch.zeros(2, *shape)).shape == (2, 7)
+
+
+def test_evonorm_has_the_formula_of_its_authors() -> None:
+    """As `evonorm` in models/official/resnet/resnet_model.py of tensorflow/tpu (0325bff), with the layer S0."""
+    block = initial_network(MODELS["resnet"](width=6, norm="evonorm", groups=2), (1, 8, 8), 10, 0).double().blocks[0]
+    random = np.random.default_rng(0)
+    x = random.normal(1, 2, size=(2, 6, 3, 4))
+    gamma, beta, v = random.normal(size=(3, 6, 1, 1))
+    nn.utils.vector_to_parameters(torch.from_numpy(np.ravel([gamma, beta, v])), block.norm_1.parameters())
+    nn.utils.vector_to_parameters(torch.from_numpy(np.ravel([gamma, beta])), block.norm_2.parameters())
+
+    variance = np.repeat(x.reshape(2, 2, -1).var(axis=2), 3, axis=1)[..., None, None]
+    expected = gamma * x / (1 + np.exp(-v * x)) / np.sqrt(variance + 1e-5) + beta
+    np.testing.assert_allclose(block.activation(block.norm_1(torch.from_numpy(x))).detach(), expected)
+    np.testing.assert_allclose(block.norm_2(torch.from_numpy(x)).detach(), gamma * x + beta)
 
 
 def test_gpt_equals_torchs_encoder_with_a_causal_mask() -> None:
@@ -236,6 +263,7 @@ def test_settings_that_do_not_fit_are_rejected(model: dict[str, Any], data: dict
     [
         ("lstm", r"needs sequences, \(length, features\), or images, but problem.data gives samples of shape \(2,\)"),
         ("resnet", r"needs images \(channels, height, width\), but problem.data gives samples of shape \(2,\)"),
+        ("vgg", "needs images of at least 32 × 32 pixels, but problem.data gives 2;"),
         ("gosgd_cnn", "needs images of 28 × 28 pixels, but problem.data gives 2;"),
     ],
 )
