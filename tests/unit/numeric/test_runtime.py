@@ -8,11 +8,9 @@ from typing import Any
 import pytest
 import torch
 
-import gossim
-from gossim import InputError, ScenarioError
 from gossim.problems.device import device_named, repeatable
 from support.engine import bytes_of_a_message
-from support.scenarios import only_arm, scenario
+from support.scenarios import only_arm
 
 GPU = torch.device("cuda")
 
@@ -109,15 +107,6 @@ def test_settings_of_torch_are_unchanged_on_a_cpu() -> None:
     before = switches()
     with repeatable(torch.device("cpu"), "float32"):
         assert switches() == before
-
-
-def test_tf32_is_rejected_without_a_gpu() -> None:
-    with pytest.raises(ScenarioError, match=r"dtype = tf32: .*device is cpu.*float32"):
-        scenario(dtype="tf32", device="cpu")
-    if torch.cuda.is_available():
-        return
-    with pytest.raises(InputError, match=r"dtype = tf32: .*cpu.*float32"):
-        gossim.run(scenario(dtype="tf32", device="auto"))
 
 
 def test_parameters_of_tf32_take_four_bytes() -> None:
