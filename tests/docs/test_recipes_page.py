@@ -18,7 +18,7 @@ FILES = {title: EXAMPLES / name for title, name in re.findall(r"\[([^]]+)\]\(../
 
 @pytest.fixture
 def recipes(monkeypatch):
-    """Return the only arm of each recipe. Its factories are not called."""
+    """Return the last arm of each recipe. Its factories are not called."""
     mine = ModuleType("mine")
     exec((EXAMPLES / "recipes" / "mine.py").read_text(encoding="utf-8"), vars(mine))
     monkeypatch.setitem(sys.modules, "mine", mine)
@@ -29,14 +29,14 @@ def recipes(monkeypatch):
 def test_all_eight_are_valid_and_take_the_published_number_of_steps(recipes):
     assert set(FILES.values()) == set(EXAMPLES.glob("recipes/*.yaml"))
     steps = [arm.until.steps or arm.until.gradient_steps / arm.workers for arm in recipes.values()]
-    assert steps == [200 * 97, 90 * 1252, 80 * 3, 5000, 88_000, 8160, 300 * 25, 100 * 400]
+    assert steps == [300 * 98, 90 * 1252, 80 * 3, 5000, 88_000, 8160, 300 * 25, 100 * 400]
     assert math.ceil(math.ceil(1_281_167 / 4) / 256) == recipes["SGP"].problem.reshuffle_every
 
 
 @pytest.mark.parametrize(
     ("title", "rates"),
     [
-        ("RelaySGD", {0: 0, 97: 0.1, 150 * 97 - 1: 0.5, 150 * 97: 0.05, 180 * 97: 0.005}),
+        ("quasi-global momentum", {0: 0.1, 98: 0.24, 150 * 98 - 1: 0.8, 150 * 98: 0.08, 225 * 98: 0.008}),
         ("SGP", {99: 0.1 + 0.3 / 6260, 1352: 0.1 + 0.3 * 1353 / 6260, 6260: 0.4, 30 * 1252: 0.04}),
         ("EXO Gym", {500: 2e-4, 3000: 2.2e-4, 5000: 4e-5}),
         ("OpenDiLoCo", {0: 0, 1000: 4e-4, 44_500: 2e-4}),
@@ -46,13 +46,6 @@ def test_all_eight_are_valid_and_take_the_published_number_of_steps(recipes):
 def test_the_learning_rates_are_the_authors(recipes, title, rates):
     optimizer = recipes[title].optimizer
     assert {step: optimizer.learning_rate * optimizer.schedule.at(step, 0) for step in rates} == pytest.approx(rates)
-
-
-def test_the_shipped_relaysgd_scenario_has_the_recipe(recipes):
-    shipped, recipe = gossim.load("relaysgd_cifar10").arms["relay_chain"], recipes["RelaySGD"]
-    for section in ("workers", "until", "optimizer", "topology", "algorithm"):
-        assert getattr(shipped, section) == getattr(recipe, section)
-    assert shipped.problem.model_dump(exclude={"evaluate"}) == recipe.problem.model_dump(exclude={"evaluate"})
 
 
 def test_the_lora_scenario_names_the_extra_that_it_needs(tmp_path, monkeypatch):

@@ -7,6 +7,7 @@ import torch
 import gossim
 from gossim import InputError, ScenarioError
 from support.engine import gradients_of
+from support.examples import EXAMPLES
 from support.scenarios import DIGITS, only_arm, scenario
 
 LOGISTIC = {"model": {"name": "logistic"}, "data": DIGITS | {"partition": "disjoint"}, "batch_size": 100}
@@ -60,7 +61,7 @@ def test_even_dirichlet_gives_equal_shares_with_skewed_labels(alpha, least, most
 
 
 def test_the_resnet_with_projections_has_the_published_size_and_initial_weights():
-    model = gossim.load("relaysgd_cifar10").arms["relay_trees"].problem.model
+    model = gossim.load(EXAMPLES / "recipes" / "quasi_global.yaml").arms["quasi_global"].problem.model
     with torch.random.fork_rng():
         torch.manual_seed(0)
         network = model.network((3, 32, 32), 10)
