@@ -54,6 +54,18 @@ def test_a_recipe_runs_and_takes_steps(text, recipe):
     assert (rows["gradient_steps"] > 0).all()
 
 
+@pytest.mark.system
+def test_the_recipe_for_the_worst_worker_averages_the_last_two_evaluations(folder):
+    recipe = next(each for each in RECIPES if "worst worker" in each[0])
+    (folder / "mine.yaml").write_text(yaml.safe_dump(with_recipe(*recipe) | {"repeats": 1}), encoding="utf-8")
+    names = {"gossim": gossim}
+    exec(re.search(r"(?s)```python\n(.*?)```", PAGE)[1], names)
+
+    rows = names["results"].own_models.query("arm == 'gosgd_push' and time_s >= 15")
+    workers = rows.pivot(index="time_s", columns="worker", values="test_accuracy").mean()
+    assert list(names["scores"].loc["gosgd_push", 0]) == pytest.approx([workers.mean(), workers.min()])
+
+
 @pytest.mark.parametrize("key", ["failures", "faults"])
 def test_one_error_gives_the_whole_crash(key):
     fix = suggested(error_of(**{key: [{"workers": [0], "at_s": 1, "duration_s": 10}]}))

@@ -25,7 +25,7 @@ from support.registry import ALL_TABLES, STRAGGLERS, USUAL_FIGURES
 from support.sweeps import sweep_of
 
 LARGE = ("gosgd_experiment", "gosgd_experiment_fashion", "gosgd_experiment_cifar10", "language_model", "diloco_family")
-LARGE += ("gosgd_experiment_tuned", "diloco_gpt", "lora_finetuning", "relaysgd_cifar10")
+LARGE += ("gosgd_experiment_tuned", "diloco_gpt", "lora_finetuning", "relaysgd_fashion")
 LARGE += ("slides_batch_size", "slides_experiment", "slides_straggler")
 """Scenarios whose network or data take seconds to half a minute for a few steps."""
 
