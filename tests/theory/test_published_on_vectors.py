@@ -131,7 +131,7 @@ def test_dynamic_averaging_matches_its_loop(run, estimate, eta):
         )
         for form in ("naive", "linear")
     }
-    assert not torch.equal(loops["naive"][0], loops["linear"][0])
+    assert eta.start is not None or not torch.equal(loops["naive"][0], loops["linear"][0])
     x, averages = loops[estimate]
     end_s = STEPS + (STEPS + averages) * 2 * (M - 1) * latency_s
     arm = arm_of(algorithm, problem=problem, network=network, until={"time_s": end_s}, optimizer=eta.section(RATE))

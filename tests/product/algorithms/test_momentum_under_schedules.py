@@ -93,6 +93,7 @@ def on_digits(model):
     return {"model": model, "data": DIGITS, "batch_size": 4, "evaluate": evaluate}
 
 
+@pytest.mark.system
 @pytest.mark.sample("qg_dsgdm")
 @EACH
 def test_groups_and_a_scheduler_of_pytorch_follow_the_same_schedule(name):
@@ -116,6 +117,7 @@ def test_a_group_with_its_own_schedule_is_rejected_before_the_run(name):
         scenario(algorithm=ALGORITHMS[name] | {"local_steps": 5}, problem=on_digits("logistic"), optimizer=optimizer)
 
 
+@pytest.mark.system
 def test_a_scheduler_whose_groups_differ_stops_the_run():
     model = torch.nn.Sequential(torch.nn.Flatten(), torch.nn.Linear(64, 10)).double()
     sgd = SGD([{"params": [tensor]} for tensor in model.parameters()], lr=0.05)

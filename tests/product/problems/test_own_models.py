@@ -16,6 +16,7 @@ from support.interrupted import Stopped
 from support.problems import samples_of
 from support.runs import detailed_columns
 from support.scenarios import scenario
+from support.shown import screen
 
 pytestmark = pytest.mark.system
 
@@ -54,6 +55,11 @@ def test_mean_and_worst_tenth(scored):
     assert last["worst_share_accuracy"] == pytest.approx(each["share_accuracy"].nsmallest(2).mean())
     assert "worst tenth test loss" in detailed_columns(scored)
     assert len(figure_of(scored, "own_models").axes[1].collections) == 1
+
+
+def test_the_footer_says_whose_score_the_metric_is(scored):
+    footer = " ".join(screen(scored.with_metric("worst_test_accuracy")).split())
+    assert "over the worst tenth of the workers' own models. The other scores are for the mean model" in footer
 
 
 def test_scoring_changes_no_other_number(scored):

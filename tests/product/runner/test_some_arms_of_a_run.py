@@ -10,6 +10,8 @@ from support.commands import gossim_command
 from support.interrupted import table_bytes
 from support.stored import succeed
 
+pytestmark = pytest.mark.system
+
 # Without `probe`, the default probes depend on all arms.
 SCENARIO = {
     "workers": 3,
@@ -58,7 +60,6 @@ def test_an_arm_keeps_its_variants(key):
     assert some == {name: arm for name, arm in whole.items() if name.startswith("gossip")}
 
 
-@pytest.mark.system
 @pytest.mark.usefixtures("short_searches", "short_samples")
 def test_controls_join_the_chosen_arms():
     succeed("run s.yaml --arms gossip --controls --out out --jobs 1")
@@ -67,7 +68,6 @@ def test_controls_join_the_chosen_arms():
     assert not {"exact", "slow"} & arms
 
 
-@pytest.mark.system
 @pytest.mark.sample("-runs/s-3", "--out out-out")
 @pytest.mark.parametrize(
     ("options", "directory"), [("", "runs/s-3"), ("--out out", "out"), ("--vary workers=3,4 --out out", "out")]
