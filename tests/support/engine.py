@@ -33,7 +33,7 @@ def gradients_of(arm, seed=0, workers=None, dtype=None, device="cpu"):
 
 def use_vmap(problem):
     """Let a problem compute the gradients of all workers in one call of `vmap`, whatever method it has chosen."""
-    problem.method = Vmapped(at_once=problem.workers)
+    problem.method = Vmapped(at_once=problem.workers, activation_bytes=0)
 
 
 def saved_activation_bytes(call):

@@ -24,7 +24,6 @@ LIMITS = {
     "drawn_probes": ["plots.drawing.downsampling.MAX_DRAWN_PROBES"],
     "animation_characters": ["report.animation.MAX_ANIMATION_CHARACTERS"],
     "dense_eigenvalues": ["cluster.topology.spectral.DENSE"],
-    "random_numbers_at_once": ["problems.counter_random.AT_ONCE"],
     "looks_at_a_run": ["tables.run_directory.LOOKS"],
     "checkpoint_share": ["runner.checkpoint.SHARE"],
     "uncut_work_s": ["runner.checkpoint.QUICK_S"],

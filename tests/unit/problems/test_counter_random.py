@@ -33,7 +33,7 @@ def test_keyed_numbers_do_not_depend_on_chunking(at_once, pretend):
 
     keys = torch.arange(3) * 7919
     together = normals(keys, 500, torch.float32)
-    pretend.limits(random_numbers_at_once=at_once)
+    pretend.thresholds(drawn_at_once=at_once)
     assert torch.equal(normals(keys, 500, torch.float32), together)
 
 

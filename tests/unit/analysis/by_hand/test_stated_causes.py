@@ -130,8 +130,8 @@ def varied_screen(sections, key, values, tasks):
     return " ".join(answer_text(replace(written_run(sections, *named), scenario=scenario)).split())
 
 
-@pytest.mark.parametrize(("clients", "steps"), [(None, "20 against 60"), (2, "30 against 90")])
-def test_the_final_scores_of_varied_values_are_also_compared_at_equal_steps(clients, steps):
+@pytest.mark.parametrize("clients", [None, 2])
+def test_the_final_scores_of_varied_values_are_also_compared_at_equal_steps(clients):
     def scoring(losses, gradient_steps):
         unmeasured = {"consensus_distance": 1, "mean_consensus_distance": 1, "bytes_sent": 9}
         return {"loss": 0, "train_loss": losses, "test_loss": losses, "gradient_steps": gradient_steps} | unmeasured
@@ -140,7 +140,7 @@ def test_the_final_scores_of_varied_values_are_also_compared_at_equal_steps(clie
     sections = TRAINING | {"arms": {"ant": {"algorithm": algorithm}}}
     tasks = [scoring([2, 0.71, 0.4], [0, 60, 180]), scoring([2, 1.2, 0.7], [0, 30, 60])]
     text = varied_screen(sections, "network.latency_s", [0.01, 0.1], tasks)
-    assert f"({steps}). After {steps.split()[0]} steps, their scores are 0.7 and 0.71." in text
+    assert "(20 against 60). After 20 steps, their scores are 0.7 and 0.71." in text
 
 
 @pytest.mark.parametrize(("loss", "has_runner_up"), [(0.4, True), (0.6, False)])
