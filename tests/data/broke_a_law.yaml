@@ -264,3 +264,31 @@ nodes_consist_of_neighbouring_numbers:
   law: renumber
   exception: the algorithm arranges the workers by their numbers
   scenario: {<<: *plain, arms: {arm: {algorithm: {name: allreduce, collective: {name: nccl, workers_per_node: 2}}}}}
+
+a_stale_model_entered_the_outer_momentum:
+  law: late_return
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: diloco, period: 4, outer: &outer {learning_rate: 0.7, momentum: 0.9}}}}}
+
+gossip_passed_a_stale_model_to_the_outer_momentum:
+  law: late_return
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: slowmo, period: 4}}}}
+
+an_outage_of_all_workers_erased_the_outer_momentum:
+  law: freeze
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: diloco, period: 4, outer: *outer}}}}
+
+a_short_round_ignored_the_rate_of_the_server:
+  law: short_round
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: scaffold, period: 4, server_rate: 0.3}}}}
+
+the_goodput_counted_late_fragments:
+  law: always_late
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: diloco, period: 4, outer: *outer, fragments: 2}}}}
+
+each_disturbance_had_its_own_series:
+  law: many_disturbances
+  scenario: *plain
+
+only_the_ring_of_a_baseline_was_named:
+  law: slow_collective
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: local_sgd, period: 4}}}}
