@@ -292,3 +292,7 @@ each_disturbance_had_its_own_series:
 only_the_ring_of_a_baseline_was_named:
   law: slow_collective
   scenario: {<<: *plain, arms: {arm: {algorithm: {name: local_sgd, period: 4}}}}
+
+a_short_outage_erased_the_steps_on_other_fragments:
+  law: freeze
+  scenario: {<<: *plain, arms: {arm: {algorithm: {name: diloco, period: 6, outer: *outer, fragments: 3}}}}
