@@ -92,3 +92,13 @@ def test_diloco_equals_its_loop(seed):
 @pytest.mark.parametrize("seed", range(200))
 def test_slowmo_equals_its_loop(seed):
     require_equal_under_drawn_outages(SLOWMOS, seed)
+
+
+@pytest.mark.parametrize("algorithm", [DILOCOS[0], SLOWMOS[0]], ids=["diloco", "slowmo"])
+def test_a_stale_worker_gets_the_state_of_a_last_contributor_that_fails(algorithm):
+    """Worker 1 returns too late for the mean that begins at 9.6 s, and worker 0 fails during it."""
+    faults = [
+        {"name": "crash", "workers": [1], "at_s": 0.1, "back_after_s": 9.37, "parameters": "kept"},
+        {"name": "crash", "workers": [0], "at_s": 9.7, "back_after_s": 3, "parameters": "kept"},
+    ]
+    require_equal_to_loop(algorithm, [0.4, 0.47], faults, latency_s=0.13)
