@@ -21,6 +21,7 @@ from support.interrupted import NEVER, Stopped, checkpoint_times, table_bytes
 from support.optimizers import OPTIMIZERS
 from support.processes import ran
 from support.scenarios import scenario
+from support.stored import kept_in_earlier
 
 pytestmark = pytest.mark.system
 
@@ -162,6 +163,16 @@ def test_a_run_with_an_unusable_checkpoint_starts_again(damage: Any, tmp_path: P
     gossim.run(asked(), out=tmp_path / "run")
     gossim.run(asked(), out=tmp_path / "whole")
     assert table_bytes(tmp_path / "run") == table_bytes(tmp_path / "whole")
+
+
+def test_a_checkpoint_of_another_version_is_kept_but_not_continued(tmp_path, pretend):
+    cut_off(asked(), tmp_path, 2.0)
+    assert (tmp_path / CHECKPOINT).exists()
+    pretend.versions(gossim="99.0")
+    progress = Stopped(NEVER)
+    with kept_in_earlier(tmp_path, "held the work of gossim"):
+        gossim.run(asked(), out=tmp_path, progress=progress)
+    assert not progress.resumed_after
 
 
 class Trap:

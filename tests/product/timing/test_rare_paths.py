@@ -90,3 +90,29 @@ def test_a_worker_that_was_down_when_its_group_formed_gets_the_parameters_of_the
     results = run(LateGroup(), workers=3, faults=[crash], until={"time_s": 12})
     assert results.workers.groupby("worker")["steps"].max().min() > 0
     assert np.ptp(results.values()[-1], axis=0).max() == 0
+
+
+class Overlapping(gossim.Algorithm):
+    """Takes a step while the others average, with one backup worker."""
+
+    def worker(self, w):
+        group = yield from w.group(backup=1)
+        while True:
+            averaging = w.all_mean(w.x, group=group, wait=False)
+            yield from w.local_steps(1)
+            w.x = yield from averaging
+
+
+def test_a_worker_that_loses_a_tie_still_counts_as_computing():
+    results = run(Overlapping(), workers=4, until={"time_s": 10})
+    assert results.activities["computing_s"].tolist() == [10] * 4
+
+
+def test_a_single_worker_needs_no_latency_for_the_server_of_its_collective(tmp_path):
+    pings = tmp_path / "pings.csv"
+    pings.write_text("time_s,rank,latency_s\n0,0,0.1\n1,0,0.2\n")
+    network = {"latency_s": {"replay": str(pings), "worker": "rank", "column": "latency_s"}}
+    results = run(
+        {"name": "allreduce", "collective": "parameter_server"}, workers=1, network=network, until={"steps": 3}
+    )
+    assert results.probes["time_s"].iloc[-1] == 3

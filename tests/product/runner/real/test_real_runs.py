@@ -70,6 +70,25 @@ def test_real_parameters_match_the_replay(case):
         )
 
 
+class FreeRide(gossim.Algorithm):
+    """Averages with messages that claim to have no bytes."""
+
+    def worker(self, w):
+        while True:
+            yield from w.local_steps(1)
+            w.x = yield from w.gossip(w.x, size_bytes=0)
+
+
+@pytest.mark.system
+def test_a_receiver_can_read_the_vector_of_a_message_without_bytes():
+    arms = {"arm": {"algorithm": FreeRide()}}
+    settings = scenario(**QUICK, workers=2, arms=arms, until={"steps": 4})
+    real = gossim.run(settings, real=True, verify=True)
+    simulated = gossim.run(settings)
+    assert real.probes["train_loss"].iloc[-1] == pytest.approx(simulated.probes["train_loss"].iloc[-1], rel=1e-12)
+    assert "sent beyond" in str(real.manifest["runs"])
+
+
 @pytest.mark.system
 def test_a_simulation_replays_the_times_of_a_real_run(tmp_path):
     arms = {name: {"algorithm": ALGORITHMS[name]} for name in ("gosgd_push", "allreduce")}
