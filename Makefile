@@ -11,6 +11,7 @@
 # make notebooks  runs the notebooks and stores their outputs in them, in about ten minutes
 # make gallery    writes docs/findings/gallery.md, whose section "Method" has the cost, and then the other findings, in hours
 # make benchmark  measures the speed; BEFORE=DIR compares it with another checkout
+# make changed-results COMMIT=HASH lists the results that differ from those of that commit, in five minutes
 # make validation compares the clock with what was measured, in minutes, and writes docs/findings/validation.md
 # Each sets up .venv first, in the versions that requirements.lock names: `make run` with what running needs, the others
 # with the tools for tests and pages besides. PYTHON chooses the interpreter of a new .venv, and VENV another folder.
@@ -45,7 +46,7 @@ CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: run lint quick test test-system release-check test-slow test-all fuzz laws kill docs playground notebooks gallery benchmark validation lock clean
+.PHONY: run lint quick test test-system release-check test-slow test-all fuzz laws kill docs playground notebooks gallery benchmark changed-results validation lock clean
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
@@ -133,6 +134,9 @@ gallery: $(READY)
 
 benchmark: $(READY)
 	$(BIN)/python -m benchmarks $(if $(BEFORE),--before $(BEFORE))
+
+changed-results: $(READY)
+	OMP_NUM_THREADS=1 $(BIN)/python -m tools.changed_results $(COMMIT) $(ALGORITHMS)
 
 validation: $(READY)
 	OMP_NUM_THREADS=1 $(BIN)/python -m benchmarks.validation
