@@ -92,7 +92,7 @@ def arms(names: Collection[str]) -> dict[str, Section]:
     """Return an arm for each of these algorithms, and one for each of their variants."""
     from gossim.decide.ranking.entrants import built_in  # the earlier commit also imports this file, and may lack it
 
-    found = {}
+    found: dict[str, Section] = {}
     for name in names:
         entrant = built_in()[name]
         found[name] = {key: entrant[key] for key in ("algorithm", "topology") if key in entrant}
