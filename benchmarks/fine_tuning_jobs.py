@@ -155,7 +155,7 @@ class Script:
     def probe(self, x: torch.Tensor) -> None:
         """Evaluate some training samples, all test samples, and those of each site."""
         loader = self.job.train[0]
-        pooled = ConcatDataset([site.dataset for site in self.job.test])
+        pooled: ConcatDataset[Any] = ConcatDataset([site.dataset for site in self.job.test])
         for samples in (Subset(loader.dataset, range(EVALUATED_TRAIN_SAMPLES)), pooled):
             self.evaluate(x, [DataLoader(samples, BATCH_SIZE, collate_fn=loader.collate_fn)])
         self.evaluate(x, self.job.test)
