@@ -37,6 +37,8 @@ TIES = {
     "transposed": lambda model: setattr(model.other, "weight", nn.Parameter(model.one.weight.t())),
     "row": lambda model: setattr(model.other, "bias", nn.Parameter(model.one.weight[3])),
     "buffer": lambda model: model.other.register_buffer("seen", model.one.weight.detach()),
+    "list": lambda model: setattr(model.other, "start", [model.one.weight.detach()]),
+    "dictionary": lambda model: setattr(model.other, "start", model.one.state_dict()),
 }
 
 
@@ -46,9 +48,9 @@ def run(model, batch_size=4, **sections):
 
 
 @pytest.mark.parametrize("as_object", [False, True])
-@pytest.mark.parametrize("tie", ["data", "transposed", "row", "buffer"])
+@pytest.mark.parametrize("tie", ["data", "transposed", "row", "buffer", "list", "dictionary"])
 def test_parameters_that_share_memory_are_refused_by_name(tie, as_object):
-    with pytest.raises(gossim.InputError, match=r"'one\.weight' and 'other\.\w+' share their memory.*to tie them"):
+    with pytest.raises(gossim.InputError, match=r"'one\.weight' and 'other\.\S+' share their memory.*to tie them"):
         run(Square(tie) if as_object else {"name": Square, "tie": tie})
 
 
