@@ -80,6 +80,20 @@ def test_named_test_sets_follow_the_order_of_the_training_sets():
     assert list(sites.test_loss[:3]) == pytest.approx([loss_on(linear(0.1), each) for each in TEST], rel=1e-5)
 
 
+def recall_of_class_0(outputs, targets):
+    return int((outputs.argmax(1)[targets == 0] == 0).sum()) / int((targets == 0).sum())
+
+
+def test_a_score_that_is_undefined_at_one_site_is_missing(caplog):
+    x, y = TEST[1].tensors
+    test = [TEST[0], TensorDataset(x, torch.ones_like(y)), TensorDataset(x, torch.full_like(y, -100))]
+    problem = {"loss": nn.CrossEntropyLoss(), "metrics": [recall_of_class_0]}
+    sites = run(linear(0.1), (TRAIN, test), problem=problem).sites[:3]
+    assert list(sites.test_loss.notna()) == [True, True, False]
+    assert list(sites.test_recall_of_class_0.notna()) == [True, False, False]
+    assert "the site of worker 1 lacks a score" in caplog.text
+
+
 def test_one_test_set_gives_no_table(tmp_path):
     assert run(data=(TRAIN, TEST[0]), out=tmp_path).sites.empty
     assert not (tmp_path / "sites.parquet").exists()
@@ -125,6 +139,15 @@ def test_the_answer_begins_with_the_initial_score_if_no_arm_ends_better():
     text = screen(run(linear(3.0), (TRAIN[2], TEST[0]), arms=arms))
     initial = loss_on(linear(3.0), TEST[0])
     assert text.startswith(f"No arm ends better than the initial model, whose test loss is {initial:.3g}")
+
+
+def test_the_initial_score_names_its_arms_if_another_has_a_built_in_model():
+    arms = {"ddp": "allreduce", "scratch": {"algorithm": "allreduce", "problem": {"model": "logistic"}}}
+    text = screen(run(linear(3.0), (TRAIN[2], TEST[0]), arms=arms))
+    initial = loss_on(linear(3.0), TEST[0])
+    assert (
+        f'No arm with your model ends better than the initial model, whose test loss is {initial:.3g} in "ddp"' in text
+    )
 
 
 def test_only_a_model_that_may_be_trained_shows_its_initial_score(tmp_path):
