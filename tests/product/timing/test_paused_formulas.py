@@ -52,3 +52,10 @@ def test_a_job_that_restarts_during_a_partition_waits_for_its_end():
     cut = last("gloo", (0.5, 6), faults=[crash], restart={"checkpoint_every_s": 100, "load_s": 0.1})
     assert cut.time_s == pytest.approx(calm.time_s + 5)
     assert cut.train_loss == calm.train_loss
+
+
+@pytest.mark.parametrize("groups", [[[0, 1, 2, 3], [4]], [[0], [1, 2, 3]], [[0, 4], [1]]])
+def test_a_partition_can_name_the_server_of_a_collective(groups):
+    network = NETWORK | {"partitions": [{"groups": groups, "from_s": 0.5, "until_s": 6}]}
+    cut = last("parameter_server", network=network)
+    assert cut.time_s == pytest.approx(last("parameter_server").time_s + 5)
