@@ -7,6 +7,7 @@ import itertools
 import torch
 from torch import nn
 
+from gossim.problems.networks.normalization import Normalization
 from gossim.problems.networks.residual import ResidualNetwork
 
 
@@ -30,7 +31,7 @@ class Concatenated(nn.Sequential):
 
 
 def resnet20(input_shape):
-    return ResidualNetwork(input_shape[0], 10, 3, 16, nn.BatchNorm2d)
+    return ResidualNetwork(input_shape[0], 10, 3, 16, Normalization("batch", 1))
 
 
 def bottleneck_resnet(input_shape):
