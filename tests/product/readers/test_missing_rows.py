@@ -32,8 +32,8 @@ WHOLE_S = 90 * 0.4 + 10 * 6.0
 
 @pytest.mark.parametrize(
     "missing",
-    [{(1, 23)}, {(2, 35)}, {(0, 0), (1, 99)}, {(0, 7), (1, 7), (2, 40), (2, 41)}],
-    ids=["a plain step", "a stall of the slow worker", "both ends", "several"],
+    [{(1, 23)}, {(2, 35)}, {(0, 0), (1, 99)}, {(0, 7), (1, 7), (2, 40), (2, 41)}, {(0, 3), (1, 23), (2, 60)}],
+    ids=["a plain step", "a stall of the slow worker", "both ends", "several", "one of each worker"],
 )
 @pytest.mark.parametrize("epoch", [STEPS, 50], ids=["one count", "a count per epoch"])
 def test_missing_rows_leave_the_time_of_the_whole_log(tmp_path, missing, epoch):
@@ -42,8 +42,9 @@ def test_missing_rows_leave_the_time_of_the_whole_log(tmp_path, missing, epoch):
     assert f"lacks {len(missing)} row" in warnings
 
 
-def test_a_worker_that_counts_from_1_is_not_filled(tmp_path):
-    time_s, warnings = all_reduce_s(tmp_path, number=lambda worker, step: step + (worker == 1))
+@pytest.mark.parametrize("epoch", [STEPS, 50], ids=["one count", "a count per epoch"])
+def test_a_worker_that_counts_from_1_is_not_filled(tmp_path, epoch):
+    time_s, warnings = all_reduce_s(tmp_path, number=lambda worker, step: step % epoch + (worker == 1))
     assert time_s == pytest.approx(WHOLE_S)
     assert "lacks" not in warnings
 
