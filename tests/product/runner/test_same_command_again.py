@@ -116,7 +116,7 @@ def test_a_diverged_run_is_not_run_again(tmp_path: Path) -> None:
     [
         ({"workers": 3}, "workers was 4 and is 3"),
         ({"title": "Another", "seed": 1}, "title was '' and is Another"),
-        ({"arms": {"dpsgd": ARMS["dpsgd"]}}, "arms.allreduce was {algorithm: {name: allreduce"),
+        ({"arms": {"dpsgd": ARMS["dpsgd"]}}, "arms.allreduce is left out"),
         ({"workers": 3, "seed": 2, "repeats": 1}, "seed was 0 and is 2; repeats was 2 and is 1; "),
     ],
 )
