@@ -6,7 +6,7 @@ import pytest
 import torch
 from torch import nn
 from torch.nn.functional import cross_entropy
-from torch.utils.data import DataLoader, TensorDataset
+from torch.utils.data import ConcatDataset, DataLoader, TensorDataset
 
 import gossim
 
@@ -65,6 +65,16 @@ def test_each_site_has_the_scores_of_the_first_and_the_last_mean_model(tmp_path)
     last = loss_on(models[1], TEST[2])
     assert f"worker 2 ends worse than it began: its test loss goes from {first:.3g} to {last:.3g} in" in screen(results)
     assert "the same holds" not in screen(results)
+
+
+def test_the_sites_have_the_batch_statistics_of_the_saved_model():
+    model = nn.Sequential(nn.Linear(6, 5), nn.BatchNorm1d(5), nn.Linear(5, 3))
+    results = run(model)
+    expected = [loss_on(results.model("ddp"), each) for each in TEST]
+    assert list(results.sites.test_loss[3:]) == pytest.approx(expected, rel=1e-5)
+
+    pooled = run(model, (TRAIN, ConcatDataset(TEST)))
+    assert results.probes.test_loss.equals(pooled.probes.test_loss)
 
 
 def test_the_limit_on_test_samples_holds_within_each_site():
