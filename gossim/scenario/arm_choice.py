@@ -10,10 +10,13 @@ from .unused import unused_settings
 from .vary import Variant, with_arms
 
 
-def with_chosen_arms(scenario: Scenario, asked: Iterable[str] | str) -> Scenario:
+def with_chosen_arms(scenario: Scenario, asked: Iterable[str] | str, force: bool = False) -> Scenario:
     """Return a scenario with only the arms that `chosen_arms` finds, and with all their variants.
 
     Each arm keeps the defaults that it has among all arms, so that a run of all of them can reuse its tasks.
+
+    Raises:
+        InputError: If no arm is chosen, or if arms are left out of a run with `force`, which discards all stored work.
     """
     variants = scenario.variants
     origins = {name: variants[name].arm if variants else name for name in scenario.arms}
@@ -23,6 +26,10 @@ def with_chosen_arms(scenario: Scenario, asked: Iterable[str] | str) -> Scenario
     kept = [name for name, origin in origins.items() if origin in chosen]
     if len(kept) == len(scenario.arms):
         return scenario
+    if force:
+        raise InputError(
+            "--force with --arms would also discard the results of the other arms; use a new --out instead"
+        )
 
     arms = [Variant(name, {}, name) for name in kept]
     some = with_arms(scenario, arms)

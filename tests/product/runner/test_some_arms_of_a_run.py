@@ -82,3 +82,13 @@ def test_a_run_of_all_arms_reuses_the_runs_of_each(options, directory, computed)
     succeed(f"run s.yaml {options} --jobs 1 --out fresh")
     assert len(computed) == 2 * tasks
     assert table_bytes(Path(directory)) == table_bytes(Path("fresh"))
+
+
+def test_force_does_not_discard_the_other_arms(folder):
+    gossim.run(SCENARIO, "out", quiet=True, jobs=1)
+    before = table_bytes(Path("out"))
+
+    with pytest.raises(gossim.InputError, match="would also discard the results of the other arms"):
+        gossim.run(SCENARIO, "out", arms=["gossip"], force=True)
+    assert gossim_command("run", "s.yaml", "--arms", "gossip", "--force", "--out", "out", cwd=folder).returncode == 2
+    assert table_bytes(Path("out")) == before
