@@ -188,8 +188,8 @@ def test_every_public_name_is_documented(module: str) -> None:
 
 def test_the_layers_in_the_docs_are_those_of_the_contract() -> None:
     page = text("docs/internals/architecture.md")
-    cells = re.findall(r"^\| (.+?) \|", page.partition("## The packages")[2].partition("## ")[0], re.MULTILINE)
-    assert [set(re.findall(r"`(\w+)(?:/|\.py)`", cell)) for cell in cells[1:]] == LAYERS[::-1]
+    lines = re.findall(r"^- (.+)", page.partition("## The packages")[2].partition("## ")[0], re.MULTILINE)
+    assert [set(re.findall(r"`(\w+)(?:/|\.py)`", line)) for line in lines] == LAYERS[::-1]
     rows = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", text("docs/reference/api/packages.md"), re.MULTILINE)
     assert len(rows) == len(set(rows))
     assert set(rows) == {name for name in set().union(*LAYERS) if (ROOT / "gossim" / name).is_dir()}
