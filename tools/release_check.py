@@ -1,10 +1,13 @@
 """Run the slow cases that a release must pass, one folder of tests at a time: `make release-check`.
 
-A folder that has passed at the present commit is not run again, unless the checkout has uncommitted changes.
+A folder that has passed at the present commit is not run again, unless the checkout has uncommitted changes. Neither is
+it after a commit that only changes the tests of other folders, so repairing a test repeats one part.
 """
 
 from __future__ import annotations
 
+import hashlib
+import os
 import subprocess
 import sys
 from collections import Counter
@@ -18,7 +21,7 @@ import typer
 MARKERS = "slow and release and not installs"
 
 RECORDS = Path("runs", "release-check")
-"""It has a folder for each commit, with pytest's report of each part that has passed."""
+"""It has pytest's report of each part that has passed."""
 
 NO_TESTS = 5
 """The exit status of pytest if a part has no such case."""
@@ -34,6 +37,16 @@ def parts_in(root: Path) -> dict[Path, list[Path]]:
     for file in sorted(root.rglob("test_*.py")):
         parts.setdefault(file.parent, []).append(file)
     return parts
+
+
+def record_of(folder: Path) -> Path:
+    """Return the place of a part's report. It depends on all committed files, except the tests of other folders."""
+    digest = hashlib.sha256()
+    for line in git("ls-tree", "-r", "HEAD").splitlines():
+        file = Path(line.partition("\t")[2])
+        if file.parent == folder or not file.match("test_*.py"):
+            digest.update(line.encode())
+    return RECORDS / f"{'-'.join(folder.parts)}-{digest.hexdigest()[:12]}.xml"
 
 
 def run_part(files: list[Path], report: Path, jobs: str) -> bool:
@@ -59,7 +72,7 @@ def main(
     jobs: Annotated[str, typer.Option(help="The number of processes, or auto.")] = "auto",
 ) -> None:
     """Run the parts that have not passed yet, and print one line for all of them."""
-    parts = parts_in(root)
+    parts = parts_in(Path(os.path.relpath(root)))
     if not parts:
         sys.exit(f"{root}: is not a folder with tests")
     commit = git("rev-parse", "--short=12", "HEAD")
@@ -68,9 +81,9 @@ def main(
     counts: Counter[str] = Counter()
     failed = []
     for folder, files in parts.items():
-        record = RECORDS / commit / f"{'-'.join(folder.parts)}.xml"
+        record = record_of(folder)
         if is_clean and record.exists():
-            print(f"{folder}: has passed at this commit", flush=True)
+            print(f"{folder}: has passed with these files", flush=True)
             counts += outcomes(record)
             continue
 

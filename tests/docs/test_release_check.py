@@ -51,6 +51,10 @@ def test_only_the_parts_that_have_not_passed_at_a_commit_run_again(tmp_path):
     assert (status, calls) == (0, ["b"])
     assert line.endswith("2 of 2 parts hold; 2 passed, 0 failed, 0 skipped")
 
+    (tmp_path / "tests" / "a" / "test_a.py").write_text(CASE.format(name="a") + "# repaired\n")
+    commit()
+    assert check()[1] == ["a"]
+
     (tmp_path / "edit.txt").touch()
     assert check()[1] == ["a", "b"]
     commit()
