@@ -1,7 +1,7 @@
 # make run        runs the straggler scenario
 # make lint       checks style, formatting, spelling and types
 # make quick      tests the invariants, both executors, closed forms and one command, in about half a minute
-# make test       lints, then runs the quick tests of every part, in about 11 minutes on two cores
+# make test       lints, and runs the quick tests of every part
 # make test-system runs the costly tests, and those that need processes, a browser or a notebook
 # make release-check runs the further cases that a release must pass, and resumes; TESTS=tests/theory runs one part
 # make test-slow  runs only the further cases, in hours
@@ -46,18 +46,22 @@ CPU_TORCH = [ "$$(uname)" = Linux ] && ! command -v nvidia-smi > /dev/null && $(
 # Compiled modules are kept. Without them, each process that a test starts compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: run lint quick test test-system release-check test-slow test-all fuzz laws kill docs playground notebooks gallery benchmark changed-results validation lock clean
+.PHONY: run lint style types quick test test-only test-system release-check test-slow test-all fuzz laws kill docs playground notebooks gallery benchmark changed-results validation lock clean
 
 run: $(RUNS)
 	$(BIN)/gossim run scenarios/straggler.yaml
 	@echo "To use the command gossim in this shell:  . $(BIN)/activate"
 
-lint: $(READY)
+lint: style types
+
+style: $(READY)
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
 	$(BIN)/codespell
 	$(BIN)/python -m tools.check_words
 	$(BIN)/lint-imports --no-logo
+
+types: $(READY)
 	@if $(IS_LOCKED); then echo $(BIN)/mypy; $(BIN)/mypy; \
 	else echo "The type check is skipped: it needs the locked packages, and this Python is newer than the lock."; fi
 
@@ -70,12 +74,16 @@ QUICK = tests/properties/test_invariants.py tests/properties/test_communication.
 	tests/unit/cluster/test_stragglers.py tests/product/cli/test_overview.py
 
 # In these targets, `device: auto` means the CPU on every machine.
-quick test test-system: export CUDA_VISIBLE_DEVICES = -1
+quick test-only test-system: export CUDA_VISIBLE_DEVICES = -1
 
 quick: $(READY)
 	$(PYTEST) -m 'not system and not slow' $(QUICK)
 
-test: lint
+# The type check takes a minute in a fresh clone, so it runs beside the tests.
+test: style
+	@$(MAKE) --no-print-directory --jobs=2 types test-only
+
+test-only: $(READY)
 	$(PYTEST) -m '(not system or new_algorithm) and not slow'
 
 test-system: $(READY)
