@@ -141,9 +141,10 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
     """Return an empty working directory from which modules can be imported. They are forgotten after the test."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.syspath_prepend(str(tmp_path))
+    before = dict(sys.modules)
     yield tmp_path
     for name, module in list(sys.modules.items()):
-        if str(getattr(module, "__file__", None)).startswith(str(tmp_path)):
+        if module is not before.get(name) and str(getattr(module, "__file__", None)).startswith(str(tmp_path)):
             del sys.modules[name]
 
 
@@ -210,6 +211,12 @@ def computed(monkeypatch, tmp_path):
 def short_samples(pretend):
     """Choose backup workers and timeouts from short simulations, which suffice if step times are constant."""
     pretend.limits(steps_to_choose_controls=120)
+
+
+@pytest.fixture
+def sparse_distances(pretend):
+    """Sample the consensus distance rarely between the probes, in tests that do not read its mean."""
+    pretend.limits(samples_per_probe=1, samples_after_an_event=1)
 
 
 @pytest.fixture

@@ -20,8 +20,9 @@ FIXED_SEEDS = (3, 8, 12, 25)
 
 
 @pytest.mark.parametrize("name", ONCE_BROKEN)
-def test_a_scenario_that_has_broken_a_law_obeys_it(name):
+def test_a_scenario_that_has_broken_a_law_obeys_it(name, pretend):
     """An entry with an `exception` has shown that the law does not apply to it."""
+    pretend.limits(setbacks=100)
     entry = ONCE_BROKEN[name]
     outcome = outcome_of(entry["law"], entry["scenario"])
     assert outcome.verdict == entry.get("exception", HOLDS), outcome

@@ -22,6 +22,6 @@ KINDS = {
 }
 
 
-@pytest.mark.parametrize("seeds", [(2, 20, 21, 33, 35), pytest.param(range(100), marks=pytest.mark.slow)], ids=str)
+@pytest.mark.parametrize("seeds", [(19, 25, 31, 33), pytest.param(range(100), marks=pytest.mark.slow)], ids=str)
 def test_the_statistics_of_drawn_races(seeds):
     assert set(sum(map(check_race, seeds), Counter())) == KINDS

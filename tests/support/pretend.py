@@ -8,10 +8,12 @@ import math
 import multiprocessing
 import os
 from contextlib import ExitStack
+from dataclasses import replace
 from pkgutil import resolve_name
 
 import pytest
 
+from gossim.base.limits import YAML_CHARACTERS
 from gossim.problems.thresholds import THRESHOLDS
 from gossim.runner import identity
 from support.commands import FLUSH
@@ -32,6 +34,9 @@ LIMITS = {
     "objects_searched_in_a_dataset": ["problems.data._generators.MAX_VISITED"],
     "steps_to_choose_controls": ["scenario.controls.synchronous.SAMPLE_STEPS"],
     "workers_of_predicted_paths": ["plots.predicted.gosgd.TOTAL_PATH_WORKERS"],
+    "setbacks": ["timing.nodes.stagnation.MAX_SETBACKS"],
+    "samples_per_probe": ["timing.state.distance_samples.SAMPLES_PER_PROBE"],
+    "samples_after_an_event": ["timing.state.distance_samples.PARTS_PER_DOUBLING"],
     "rows_in_memory": ["runner.stored.task_store.IN_MEMORY_ROWS"],
     "rows_of_a_piece": [
         f"{module}.PIECE_ROWS"
@@ -82,6 +87,9 @@ class Pretend:
     def pairs_are_counted_up_to(self, workers):
         for function in ("by_pair", "exchange_of"):
             self._set(f"gossim.timing.network.traffic.{function}.__defaults__", (workers,))
+
+    def scenario_files_hold(self, characters):
+        self._set("gossim.base.files.yaml12.YAML_CHARACTERS", replace(YAML_CHARACTERS, maximum=characters))
 
     def memory(self, size_bytes):
         self._set("gossim.scenario.estimates.limits.machine_bytes", lambda: size_bytes)

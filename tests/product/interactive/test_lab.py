@@ -82,6 +82,7 @@ def test_other_requests_are_refused(url: str, path: str, body: Any, headers: dic
         (["straggler", "--set", "workers=1e9"], "would take about"),
     ],
 )
+@pytest.mark.usefixtures("short_previews")
 def test_bad_options_are_refused_before_a_server_starts(arguments: list[str], message: str) -> None:
     ended = gossim_command("lab", *arguments, "--no-open")
     assert (ended.returncode, ended.stdout) == (2, "")

@@ -50,6 +50,7 @@ def arm_with(name, **sections):
 
 
 @pytest.mark.parametrize("name", sorted(set(ALGORITHMS) - NEED_TORCH))
+@pytest.mark.usefixtures("short_previews")
 def test_every_algorithm_agrees_with_the_reference_on_a_noisy_quadratic(name):
     check_agreement(arm_with(name, **quadratic(gradient_noise=0.3, optimum=POINTS)))
 

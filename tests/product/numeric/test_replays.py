@@ -15,6 +15,8 @@ from support import replayed_networks as networks
 from support.interrupted import Stopped, table_bytes
 from support.scenarios import DIGITS, scenario
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 NEEDS_CUDA = pytest.mark.skipif(not torch.cuda.is_available(), reason="needs a CUDA device")
 DEVICES = ["stand-in", pytest.param("cuda", marks=NEEDS_CUDA)]
 TEXT = {"name": "python_source", "context": 4}

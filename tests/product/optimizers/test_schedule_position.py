@@ -13,6 +13,8 @@ import gossim
 from support.algorithms import ALGORITHMS, UNRELIABLE
 from support.drawn_parts import Twice
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 LINEAR = {"learning_rate": 0.1, "schedule": {"name": "linear", "over_steps": 40}}
 CLUSTER = {"workers": 4, "problem": {"model": {"name": "quadratic", "dim": 2}}, "optimizer": LINEAR}
 SLOW = {"compute": {"time_s": 1, "stragglers": [{"workers": [3], "factor": 5}]}, "until": {"steps": 40}}

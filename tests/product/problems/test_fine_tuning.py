@@ -10,6 +10,8 @@ from torch.utils.data import ConcatDataset, DataLoader, TensorDataset
 
 import gossim
 
+pytestmark = pytest.mark.usefixtures("plain_datasets", "sparse_distances")
+
 RANDOM = torch.Generator().manual_seed(0)
 TRUTH = torch.randn(3, 6, generator=RANDOM)
 

@@ -31,9 +31,9 @@ def test_the_stored_scenario_has_the_same_indices_in_the_same_order(tmp_path):
     assert [list(share) for share in stored.problem.data.partition.of_workers] == shares
 
 
-def test_a_scenario_that_is_too_large_to_store_does_not_begin(tmp_path):
-    random = np.random.default_rng(1)
-    shares = [random.permutation(SAMPLES).tolist() for _ in range(6)]
+def test_a_scenario_that_is_too_large_to_store_does_not_begin(tmp_path, pretend):
+    pretend.scenario_files_hold(10_000)
+    shares = np.random.default_rng(1).permutation(6000).reshape(2, -1).tolist()
     with pytest.raises(gossim.InputError, match="cannot store this scenario"):
         gossim.run(partitioned(tmp_path, shares), out=tmp_path / "run", quiet=True)
     assert not (tmp_path / "run" / "manifest.json").exists()

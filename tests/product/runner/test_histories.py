@@ -19,7 +19,7 @@ from hypothesis import strategies as st
 import gossim
 from support.work import Work
 
-pytestmark = pytest.mark.usefixtures("short_searches")
+pytestmark = pytest.mark.usefixtures("short_searches", "sparse_distances")
 
 PLAIN = {
     "workers": 2,

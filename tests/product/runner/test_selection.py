@@ -8,6 +8,8 @@ from sklearn.datasets import load_digits
 
 import gossim
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 RATE = "optimizer.learning_rate"
 GOSSIP = {"algorithm": {"name": "gosgd_push", "push_probability": 0.01}}
 LARGE_MODEL = {

@@ -14,6 +14,8 @@ from support.present import present
 from support.scenarios import BASE, scenario, set_at
 from support.sweeps import sweep_of
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 SGD = {"algorithm": {"name": "sgd"}}
 ALL_PINNED = {"one": {**SGD, "optimizer": {"learning_rate": 0.1}}, "two": {**SGD, "optimizer": {"learning_rate": 0.2}}}
 

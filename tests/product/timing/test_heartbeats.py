@@ -7,6 +7,8 @@ import pytest
 import gossim
 from support.algorithms import WITHOUT_READS
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 CLUSTER = {
     "workers": 4,
     "until": {"time_s": 30},

@@ -13,6 +13,8 @@ from hypothesis import strategies as st
 
 import gossim
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 LATENCY = {"latency_s": 0.25, "bandwidth_bytes_per_s": None}
 CLUSTER = {"workers": 5, "compute": {"time_s": 2}, "network": LATENCY, "until": {"time_s": 20}}
 TIMING = CLUSTER | {"problem": "none", "network": LATENCY | {"message_bytes": 1000}}

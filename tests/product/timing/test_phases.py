@@ -16,6 +16,8 @@ from gossim.testing import arm_of, check_executors, check_timing
 from support.algorithms import ALGORITHMS
 from support.interrupted import NEVER, Stopped
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 M = 4
 RATE = 0.05
 MOMENTUM = 0.5
@@ -174,6 +176,7 @@ def test_the_weighted_mean_survives_a_switch(following):
     """After the first two steps the rate is 0, so that the workers only average."""
     schedule = {"name": "milestones", "at_steps": [2], "factor": 0}
     sections = {"optimizer": {"learning_rate": RATE, "schedule": schedule}, "topology": "complete"}
+    sections["probe"] = {"every_s": 5, "values": True}
     alone = run(PUSH, **sections, until={"steps": 400})
     results = run(phases(PUSH, 10, following), **sections, until={"steps": 400})
     assert results.values()[-1] == pytest.approx(alone.values()[-1], abs=1e-9)

@@ -7,6 +7,8 @@ import pytest
 
 import gossim
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 CLUSTER = {
     "workers": 2,
     "until": {"time_s": 12},
@@ -91,24 +93,25 @@ HOPELESS = {
 
 
 @pytest.mark.parametrize("name", HOPELESS)
-def test_a_run_that_failures_keep_from_its_steps_ends_with_an_error(name):
+def test_a_run_that_failures_keep_from_its_steps_ends_with_an_error(name, pretend):
+    pretend.limits(setbacks=100)
     sections = {"faults": [CHURN], "probe": {"every_s": 1000}} | HOPELESS[name]
-    with pytest.raises(gossim.RunError, match="has failed 1,000 times .* set until.time_s"):
+    with pytest.raises(gossim.RunError, match="has failed 100 times .* set until.time_s"):
         run(until={"steps": 200}, **sections)
 
 
-def test_a_run_whose_server_discards_a_growing_backlog_ends_with_an_error(monkeypatch):
+def test_a_run_whose_server_discards_a_growing_backlog_ends_with_an_error(pretend):
     """The workers do not await their replies, and send more than the server's link carries."""
-    monkeypatch.setattr("gossim.timing.nodes.stagnation.MAX_SETBACKS", 50)
+    pretend.limits(setbacks=50)
     arms = [{"name": "ringmaster", "delay_bound": 1, "stop": False, "timeout_s": 0.01}]
     network = {"bandwidth_bytes_per_s": 8, "sharing": "fifo"}
     with pytest.raises(gossim.RunError, match="discarded a gradient of worker . 50 times .* set until.time_s"):
         run(until={"steps": 200}, arms=arms, network=network, heartbeat_timeout_s=None, probe={"every_s": 1000})
 
 
-def test_discarded_updates_do_not_end_a_run_whose_steps_count_without_the_server(monkeypatch):
+def test_discarded_updates_do_not_end_a_run_whose_steps_count_without_the_server(pretend):
     """After the partition, about 20 stale updates of worker 1 arrive at once."""
-    monkeypatch.setattr("gossim.timing.nodes.stagnation.MAX_SETBACKS", 10)
+    pretend.limits(setbacks=10)
     arms = [{"name": "decoupled_diloco", "period": 1, "quorum": 1}]
     network = {"latency_s": 0.01, "resend": True, "partitions": [{"from_s": 1, "until_s": 20.5, "groups": [[0], [1]]}]}
     results = run(until={"steps": 30}, arms=arms, network=network, heartbeat_timeout_s=None)

@@ -7,6 +7,8 @@ from pandas.testing import assert_frame_equal
 
 import gossim
 
+pytestmark = pytest.mark.usefixtures("sparse_distances")
+
 CLUSTER = {
     "workers": 4,
     "until": {"time_s": 10},

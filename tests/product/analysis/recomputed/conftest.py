@@ -1,4 +1,7 @@
+"""Stored runs and their reports. Each is computed once, for all files and all processes of pytest."""
+
 import pytest
+from filelock import FileLock
 
 import gossim
 from support.lopsided import CONVEX, LOPSIDED, PERIODIC
@@ -8,9 +11,13 @@ SCENARIOS = {"lopsided": LOPSIDED, "convex": CONVEX, "periodic": PERIODIC}
 
 
 @pytest.fixture(scope="session", params=SCENARIOS)
-def stored(request, tmp_path_factory):
-    path = tmp_path_factory.mktemp(request.param) / "run"
-    gossim.run(SCENARIOS[request.param], path, quiet=True, figures=False, jobs=1)
+def stored(request, tmp_path_factory, worker_id):
+    own_folder = tmp_path_factory.getbasetemp()
+    shared_folder = own_folder if worker_id == "master" else own_folder.parent
+    path = shared_folder / request.param
+    with FileLock(path.with_suffix(".lock")):
+        if not path.exists():
+            gossim.run(SCENARIOS[request.param], path, quiet=True, figures=False, jobs=1)
     return Stored(path, SCENARIOS[request.param])
 
 
@@ -20,7 +27,9 @@ def results(stored):
 
 
 @pytest.fixture(scope="session")
-def report(results, tmp_path_factory):
-    path = tmp_path_factory.mktemp("report") / "report.html"
-    results.report(path)
+def report(stored, results):
+    path = stored.path.with_suffix(".html")
+    with FileLock(path.with_suffix(".lock")):
+        if not path.exists():
+            results.report(path)
     return path.read_text(encoding="utf-8")

@@ -8,6 +8,7 @@ import pytest
 from matplotlib.collections import QuadMesh
 from matplotlib.colors import to_hex
 from numpy.testing import assert_allclose
+from scipy.spatial.distance import cdist
 
 from support.recomputed import ACTIVITIES, assert_shows
 from support.reports import data_of, weight_at
@@ -94,8 +95,8 @@ def check_weights(run, axes):
     for band, name in zip(axes.collections, weights, strict=True):
         (outline,) = band.get_paths()
         for edge in (tops[name], tops[name] - weights[name]):
-            for corner in [*edge.items(), *zip(edge.index[1:], edge, strict=False)]:
-                assert np.isclose(outline.vertices, corner, rtol=0, atol=1e-12).all(axis=1).any()
+            corners = [*edge.items(), *zip(edge.index[1:], edge, strict=False)]
+            assert cdist(corners, outline.vertices, "chebyshev").min(axis=1).max() <= 1e-12
     check_shades(run, axes.patches)
 
 
@@ -114,11 +115,13 @@ def legend_colours(axes):
 
 def check_timeline(run, axes):
     workers = [int(label.get_text()) for label in axes.get_yticklabels()]
+    activities = legend_colours(axes)
     drawn = []
     for collection in axes.collections:
         for box in collection.get_paths():
-            (left, bottom), (right, top) = box.get_extents().get_points()
-            activity = legend_colours(axes)[to_hex(collection.get_facecolor()[0])]
+            left, bottom = box.vertices.min(axis=0)
+            right, top = box.vertices.max(axis=0)
+            activity = activities[to_hex(collection.get_facecolor()[0])]
             drawn.append((workers[round((bottom + top) / 2)], activity, left, right))
 
     start_s, end_s = axes.get_xlim()

@@ -203,6 +203,7 @@ def test_probes_are_events_and_the_estimate_names_them() -> None:
         require_feasible(scenario(workers=4, **often), stored=True)
 
 
+@pytest.mark.usefixtures("short_previews")
 def test_shipped_scenarios_can_be_run_on_24_gib() -> None:
     for file in (ROOT / "scenarios").glob("*.yaml"):
         if file.stem == "lora_finetuning":  # its data need transformers
