@@ -85,6 +85,7 @@ def sampled_means(scenario):
     return per_seed(gossim.run(scenario, quiet=True, jobs=1))["mean_consensus_distance"].to_numpy()
 
 
+@pytest.mark.system
 @pytest.mark.sample("starts-dpsgd", "return-gosgd_push")
 @pytest.mark.parametrize("name", ALGORITHMS)
 @pytest.mark.parametrize("condition", CONDITIONS)

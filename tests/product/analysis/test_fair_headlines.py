@@ -79,6 +79,7 @@ def test_a_timeout_of_gossip_is_no_deadline(timeouts_s, is_said):
     assert ("is no deadline" in screen(scenario, vary={"arms.dpsgd.algorithm.timeout_s": timeouts_s})) == is_said
 
 
+@pytest.mark.system
 def test_a_narrow_table_keeps_the_accuracy():
     arms = {
         "a_long_name": "allreduce",

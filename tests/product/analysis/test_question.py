@@ -106,6 +106,7 @@ def test_an_unfinished_run_resumes_with_another_question(folder):
     assert not Path("out/earlier").exists()
 
 
+@pytest.mark.system
 def test_a_sweep_follows_its_latest_question(folder):
     gossim.sweep(TIMING, {"workers": [2, 4]}, "out", jobs=1, quiet=True)
     work = computed_work()
@@ -174,6 +175,7 @@ def test_a_wrong_question_is_refused_before_anything_runs(changes, options, erro
     assert not Path("out").exists()
 
 
+@pytest.mark.system
 def test_the_baseline_meets_the_arms_at_each_value_of_a_shared_setting():
     scenario = NOISE | {"arms": ["dpsgd", "gosgd_push"], "baseline": "gosgd_push", "metric": "consensus_distance"}
     results = gossim.run(scenario, vary={"optimizer.learning_rate": [0.1, 1.0]}, quiet=True)
@@ -186,6 +188,7 @@ def test_the_best_variant_of_a_varied_baseline_serves():
     assert results.standings()["outcome"]["often (period=5)"] == "reference"
 
 
+@pytest.mark.system
 def test_a_baseline_under_other_conditions_stays_the_baseline():
     arms = TIMING["arms"] | {"far": {"algorithm": "allreduce", "network": {"latency_s": 0.2}}}
     results = gossim.run(TIMING | {"arms": arms, "baseline": "far", "repeats": 4}, quiet=True)
@@ -301,6 +304,7 @@ def test_an_edited_figure_of_the_metric_stays_until_the_results_change(folder):
         assert Path("out/figures/overview_bytes_sent.png").read_bytes().startswith(b"\x89PNG")
 
 
+@pytest.mark.system
 def test_a_sweep_drops_the_figures_of_its_earlier_baseline(folder):
     gossim.sweep(TIMING, {"workers": [2]}, "out", jobs=1, quiet=True)
     Path("out/figures").mkdir(exist_ok=True)

@@ -170,6 +170,7 @@ def recoveries(scenario):
     return [entry.get("recoveries") for entry in gossim.run(scenario, quiet=True, jobs=1).manifest["runs"]]
 
 
+@pytest.mark.system
 def test_workers_that_only_wait_are_not_disturbed():
     """The slowdown ends while the distance of local SGD is high. Push does not wait, so its worker falls behind."""
     arms = [{"name": "local_sgd", "period": 25}, {"name": "moshpit", "group_size": 2}, "dpsgd", "gosgd_push"]

@@ -69,6 +69,7 @@ def test_many_outages_are_no_disturbances_but_still_get_backup_workers(folder):
         assert controls_of(CLUSTER | {"faults": [fault(count)]}).arms["sync_backup"]["algorithm"]["backup"] == 2
 
 
+@pytest.mark.system
 def test_a_stored_run_has_its_disturbances_without_the_file(folder):
     expected = disturbances([from_file("3,1.05,8.15", "4,1.05,8.15", "5,10,")], "out")
     assert list(expected["end_s"]) == [8.15, math.inf]

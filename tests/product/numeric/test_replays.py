@@ -137,7 +137,7 @@ def test_an_obstacle_is_named_once_and_changes_no_number(model, replays, capsys,
     assert all(obstacle in entry["replay_obstacle"] for entry in results.manifest["runs"])
     assert methods(results) <= {"vmap", "copies"}
     assert not replays or model == "difference"
-    assert numbers(results) == numbers(without_replays(described(problem, repeats=2)))
+    assert numbers(results) == numbers(without_replays(described(problem)))
 
 
 @pytest.mark.system

@@ -98,6 +98,7 @@ def fitted(kind, confidence, folder):
     return {"model": {"name": network, "kind": kind}, "data": blobs, "batch_size": 2, "start_from": path}
 
 
+@pytest.mark.system
 @pytest.mark.sample("deep-float64")
 @pytest.mark.parametrize("dtype", ["float32", "float64"])
 @pytest.mark.parametrize("kind", ["tanh", "gelu", "deep"])

@@ -31,6 +31,7 @@ def race():
     return LARGE_MODEL | {"arms": arms, "repeats": 3}
 
 
+@pytest.mark.system
 def test_compare_includes_the_final_average(race):
     results = gossim.run(race, quiet=True, jobs=1)
     seeds = gossim.analysis.per_seed(results).pivot(index="seed", columns="arm", values="time_to_model_s")

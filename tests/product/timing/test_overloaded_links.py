@@ -42,6 +42,7 @@ def test_the_link_of_a_pair(rate, count):
     assert all("from node 0 to node 1" in text for text in found)
 
 
+@pytest.mark.system
 def test_poor_training_on_a_strained_link_is_not_blamed_on_the_learning_rate():
     scenario = {
         "workers": 8,

@@ -169,6 +169,7 @@ def test_any_two_phases_end_in_equal_workers_with_every_executor(algorithms, end
     assert np.abs(results.values()).max() < 20
 
 
+@pytest.mark.system
 @pytest.mark.parametrize(
     "following", ["dpsgd", PUSH | {"push_probability": 1}], ids=["without_weights", "with_weights"]
 )
@@ -183,6 +184,7 @@ def test_the_weighted_mean_survives_a_switch(following):
     assert results.probes["alpha_sum"].tolist() == pytest.approx([1] * len(results.probes))
 
 
+@pytest.mark.system
 def test_the_mean_weights_cover_only_the_phase_that_has_weights():
     """The straggler pushes least, and so collects weight."""
     until = {"time_s": 30}

@@ -74,6 +74,7 @@ def cyclic(monkeypatch):
     }
 
 
+@pytest.mark.system
 def test_the_cycles_of_a_model_are_freed_during_a_task(cyclic):
     gossim.run(cyclic)
     assert len(gc.counts) > 2 * MAX_YOUNG_OBJECTS
