@@ -133,3 +133,19 @@ def test_a_last_round_is_finished_however_often_a_restart_repeats_it(monkeypatch
     last = gossim.run(scenario, quiet=True, jobs=1).probes.iloc[-1]
     assert last.time_s == pytest.approx(60 + 1 + 2)
     assert last.consensus_distance == pytest.approx(0, abs=1e-6)
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_a_collective_without_a_barrier_does_not_wait_for_a_step_after_the_last(seed):
+    """A member of such a collective begins to send before its partner has finished its steps."""
+    collective = {"name": "ring", "events": True, "barrier": False}
+    algorithm = {"name": "prague", "group_size": 2, "period": 2, "collective": collective}
+    changes = {
+        "seed": seed,
+        "until.steps": 5,
+        "until.time_s": 100,
+        "compute.stragglers": [{"workers": [0], "factor": 2.3}],
+    }
+    last = last_probe(algorithm, 0.01, **changes)
+    assert last["gradient_steps"] in range(20, 24)
+    assert last["time_s"] < 5 * 2.3
