@@ -1,4 +1,6 @@
-"""Run the slow cases that a release must pass, one folder of tests at a time: `make release-check`.
+"""Run the slow cases that a release must pass, in parts: `make release-check`.
+
+Each folder of tests is a part, and runs in one process, because a single long file would leave other processes idle.
 
 A folder that has passed at the present commit is not run again, unless the checkout has uncommitted changes. Neither is
 it after a commit that only changes the tests of other folders, so repairing a test repeats one part.
@@ -11,9 +13,11 @@ import os
 import subprocess
 import sys
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import Annotated
+from typing import Annotated, NamedTuple
 from xml.etree import ElementTree
 
 import typer
@@ -49,12 +53,6 @@ def record_of(folder: Path) -> Path:
     return RECORDS / f"{'-'.join(folder.parts)}-{digest.hexdigest()[:12]}.xml"
 
 
-def run_part(files: list[Path], report: Path, jobs: str) -> bool:
-    """Run the cases of some files, write pytest's report, and return whether they have passed."""
-    options = ["-n", jobs, "--dist", "loadfile", "-ra", "-m", MARKERS, f"--junitxml={report}"]
-    return subprocess.run([sys.executable, "-m", "pytest", *options, *files], check=False).returncode in (0, NO_TESTS)
-
-
 def outcomes(report: Path) -> Counter[str]:
     """Count the cases in a report of pytest. It writes none if it cannot start."""
     counts: Counter[str] = Counter()
@@ -67,9 +65,38 @@ def outcomes(report: Path) -> Counter[str]:
     return counts
 
 
+class Part(NamedTuple):
+    """The result of one folder."""
+
+    folder: Path
+    holds: bool
+    counts: Counter[str]
+
+
+def check_part(folder: Path, files: list[Path], is_clean: bool) -> Part:
+    """Run the cases of a folder unless they have passed, and print pytest's output when they end."""
+    record = record_of(folder)
+    if is_clean and record.exists():
+        print(f"{folder}: has passed with these files", flush=True)
+        return Part(folder, True, outcomes(record))
+
+    with TemporaryDirectory() as scratch:
+        report = Path(scratch, "report.xml")
+        command = [sys.executable, "-m", "pytest", "-ra", "-m", MARKERS, f"--junitxml={report}", *map(str, files)]
+        done = subprocess.run(command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
+        print(f"{folder}:\n{done.stdout}", flush=True)
+
+        holds = done.returncode in (0, NO_TESTS)
+        if holds and is_clean:
+            record.parent.mkdir(parents=True, exist_ok=True)
+            record.with_suffix(".new").write_bytes(report.read_bytes())
+            record.with_suffix(".new").replace(record)
+        return Part(folder, holds, outcomes(report))
+
+
 def main(
     root: Annotated[Path, typer.Argument(help="The folder whose tests to run.")] = Path("tests"),
-    jobs: Annotated[str, typer.Option(help="The number of processes, or auto.")] = "auto",
+    jobs: Annotated[str, typer.Option(help="The number of parts that run at once, or auto.")] = "auto",
 ) -> None:
     """Run the parts that have not passed yet, and print one line for all of them."""
     parts = parts_in(Path(os.path.relpath(root)))
@@ -78,25 +105,11 @@ def main(
     commit = git("rev-parse", "--short=12", "HEAD")
     is_clean = not git("status", "--porcelain")
 
-    counts: Counter[str] = Counter()
-    failed = []
-    for folder, files in parts.items():
-        record = record_of(folder)
-        if is_clean and record.exists():
-            print(f"{folder}: has passed with these files", flush=True)
-            counts += outcomes(record)
-            continue
-
-        print(f"{folder}:", flush=True)
-        with TemporaryDirectory() as scratch:
-            report = Path(scratch, "report.xml")
-            if not run_part(files, report, jobs):
-                failed.append(str(folder))
-            elif is_clean:
-                record.parent.mkdir(parents=True, exist_ok=True)
-                record.with_suffix(".new").write_bytes(report.read_bytes())
-                record.with_suffix(".new").replace(record)
-            counts += outcomes(report)
+    processes = os.cpu_count() if jobs == "auto" else max(1, int(jobs))
+    with ThreadPoolExecutor(processes) as pool:
+        results = list(pool.map(partial(check_part, is_clean=is_clean), parts, parts.values()))
+    counts = sum((part.counts for part in results), Counter[str]())
+    failed = [str(part.folder) for part in results if not part.holds]
 
     checked = commit if is_clean else f"{commit} with changes"
     cases = f"{counts['passed']} passed, {counts['failed']} failed, {counts['skipped']} skipped"
