@@ -128,7 +128,11 @@ def check_seed(seed, laws=tuple(LAWS)):
     """Return the verdict of each law on the scenario of a seed, and the reports of its violations."""
     data = scenario_of(seed)
     laws = [law for law in laws if law not in RARELY or seed % 10 == 0 or len(laws) == 1]
-    outcomes = {law: outcome_of(law, data) for law in laws}
+    outcomes = {}
+    for law in laws:
+        outcomes[law] = outcome_of(law, data)
+        if outcomes[law].kind == Hang.__name__:  # every other law would hang as long
+            break
     verdicts = {law: outcome.verdict for law, outcome in outcomes.items()}
     return verdicts, [report(law, data, outcome) for law, outcome in outcomes.items() if outcome.verdict == BROKEN]
 
