@@ -296,3 +296,14 @@ only_the_ring_of_a_baseline_was_named:
 a_short_outage_erased_the_steps_on_other_fragments:
   law: freeze
   scenario: {<<: *plain, arms: {arm: {algorithm: {name: diloco, period: 6, outer: *outer, fragments: 3}}}}
+
+a_recovered_worker_stayed_in_the_wrong_call:
+  law: schedule
+  scenario:
+    <<: *plain
+    seed: 821865
+    workers: 6
+    topology: one_peer_exponential
+    network: {bandwidth_bytes_per_s: 500, sharing: fifo, efficiency: 0.7, message_bytes: 100}
+    faults: [{name: failures, mean_time_to_failure_s: 4.0, repair_s: 0.25}]
+    arms: {arm: {algorithm: {name: "support.drawn_parts:Twice"}}}

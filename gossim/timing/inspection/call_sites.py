@@ -95,6 +95,7 @@ class CallSites:
         self._ambiguous: set[Location] = set()
         self._after_recovery: set[Location] = set()
 
+        self._sites: set[Site] = set()
         self._partners: set[frozenset[Site]] = set()
         self._last_calls: dict[int, Call] = {}
         # For each worker, its sites in the order of their first calls, each with the sites that have come next.
@@ -111,6 +112,7 @@ class CallSites:
     def here(self, worker: Caller, values: Sequence[Value]) -> Call:
         """Return the call that `worker` is making with these values, from the generator that calls this method."""
         call = self._call(worker, tuple(isinstance(value, Scalar) for value in values))
+        self._sites.add(call.site)
         successors = self._successors[call.worker]
         successors.setdefault(call.site, set())
 
@@ -223,6 +225,10 @@ class CallSites:
         last_calls = self._last_calls
         calls = [last_calls[worker] for worker in workers if worker != call.worker and worker in last_calls]
         return not calls or self.recurs(call, senior_of(calls))
+
+    def may_be_wrong(self, call: Call) -> bool:
+        """Return whether a worker may be in another call than the others, because it has begun again."""
+        return call.crashed_at != NEVER_CRASHED and len(self._sites) > 1
 
     def may_go_on(self, call: Call, others: Sequence[Call]) -> bool:
         """Return False if a worker must repeat its call until its longest-running neighbour makes it too."""

@@ -75,3 +75,20 @@ def test_a_sender_that_repeats_a_round_counts_once():
 
     world, _, _ = run(worker, workers=3, faults=[crash(1, 0.1, 0.1)], network=NETWORK, until={"time_s": 2.0})
     assert logs_of(world).value.tolist() == [2, 2]
+
+
+def test_a_worker_that_has_missed_all_messages_of_its_round_finds_the_call_of_the_others():
+    """In the wrong call, its rounds would be odd, and the others would wait for it in the mean forever."""
+
+    def worker(w):
+        while True:
+            yield from w.compute_gradient()
+            yield from w.gossip(1)
+            if w.index == 3:
+                yield w.wait(1.0)
+            yield from w.gossip(2)
+            if w.round % 4 == 0:
+                yield from average(w, "all_mean", 3)
+
+    world, _, _ = run(worker, faults=[crash(1, 1.0, 0.5)], network=NETWORK, topology="ring", until={"time_s": 8.0})
+    assert logs_of(world).query("time_s > 3").worker.nunique() == 4
