@@ -114,14 +114,12 @@ def in_numpy(work: Work, x: np.ndarray, gradients: Function, loss: Function) -> 
         gradient = gradients(x)
         if work.algorithm == "allreduce":
             x = x - RATE * gradient.mean(axis=0)
-        elif work.algorithm == "custom":
-            x = mixing @ (x - RATE * gradient)
         elif work.algorithm == "gradient_tracking":
             tracked = gradient + correction
-            x = mixing @ x - RATE * tracked
+            x = mixing @ (x - RATE * tracked)
             correction = mixing @ tracked - gradient
         else:
-            x = mixing @ x - RATE * gradient
+            x = mixing @ (x - RATE * gradient)
         if step % work.probe_every == 0:
             mean = x.mean(axis=0)
             probes.append((loss(mean), np.linalg.norm(x - mean, axis=1)))

@@ -26,7 +26,7 @@ arms:
     algorithm: {name: gosgd_push, push_probability: 0.2}
     optimizer: {learning_rate: 0.5}
   periodic:
-    algorithm: {name: dpsgd, local_steps: 13, order: adapt_then_combine}
+    algorithm: {name: dpsgd, local_steps: 13}
     topology: {name: ring, mixing: best_constant}
     optimizer: {learning_rate: 0.5}
   push_complete:
@@ -34,7 +34,7 @@ arms:
     topology: complete
     optimizer: {learning_rate: 0.5}
   every_step:
-    algorithm: {name: dpsgd, order: adapt_then_combine}
+    algorithm: {name: dpsgd}
     optimizer: {learning_rate: 0.7}
   no_messages:
     algorithm: {name: sgd}

@@ -19,24 +19,24 @@ byzantine: [{name: stuck, workers: [0]}]
 probe: {every_s: 0.5}
 arms:
   mean:
-    algorithm: {name: dpsgd, order: adapt_then_combine}
+    algorithm: {name: dpsgd}
     byzantine: []
   mean_stuck:
-    algorithm: {name: dpsgd, order: adapt_then_combine}
+    algorithm: {name: dpsgd}
     optimizer: {learning_rate: 1}
   median:
-    algorithm: {name: dpsgd, order: adapt_then_combine, aggregate: median}
+    algorithm: {name: dpsgd, aggregate: median}
     byzantine: []
   median_stuck:
-    algorithm: {name: dpsgd, order: adapt_then_combine, aggregate: median}
+    algorithm: {name: dpsgd, aggregate: median}
   median_iid:
-    algorithm: {name: dpsgd, order: adapt_then_combine, aggregate: median}
+    algorithm: {name: dpsgd, aggregate: median}
     problem: {data: {partition: {name: iid}}}
     byzantine: []
   trimmed_stuck:
-    algorithm: {name: dpsgd, order: adapt_then_combine, aggregate: {name: trimmed_mean, trim: 1}}
+    algorithm: {name: dpsgd, aggregate: {name: trimmed_mean, trim: 1}}
   clipping_stuck:
-    algorithm: {name: dpsgd, order: adapt_then_combine, aggregate: {name: clipping, radius: 0.3}}
+    algorithm: {name: dpsgd, aggregate: {name: clipping, radius: 0.3}}
   averaging_stuck:
     algorithm: {name: dpsgd}
     problem: {model: {name: average, values: {linspace: [0, 90]}}, data: null, batch_size: null}

@@ -44,9 +44,9 @@ class EventTriggered(Algorithm):
 
     Invariant: after each test, ‖x_i − x̂_i‖ ≤ fθ/k^d, under any latency and message loss. Averaging preserves the mean
     of all x_m under two conditions: all workers finish their steps at the same times, and every message arrives within
-    one step. Under these conditions, θ = 0 and γ = 1 give D-PSGD. Unequal step times, slower messages, lost messages
-    and failures all shift the mean. A lost message that the network does not resend leaves the receiver with an
-    outdated copy. The workers can then settle on different parameters.
+    one step. Under these conditions, θ = 0 and γ = 1 give D-PSGD (combine then adapt). Unequal step times, slower
+    messages, lost messages and failures all shift the mean. A lost message that the network does not resend leaves the
+    receiver with an outdated copy. The workers can then settle on different parameters.
     Cost: one parameter vector to each neighbour per broadcast. A worker stores x̂_i and one vector per neighbour.
     Evidence: independent implementation read. SPARQ-SGD in OscarYau525/FSPDA (7268e8f, `pcode/optim/sparq_sgd.py`) also
     tests ‖x_i − x̂_i‖ after the gradient step, and has the same consensus term.

@@ -29,6 +29,11 @@ def json_schema() -> dict[str, Any]:
         definition["properties"][key]["default"] = value
         definition["required"] = [other for other in definition["required"] if other != key]
 
+    # A list of bandwidths is expanded before the validation.
+    network = definitions["NetworkSettings"]["properties"]
+    rates = definitions["UpDown"]["properties"]["up"]
+    network["bandwidth_bytes_per_s"] = {"anyOf": [network["bandwidth_bytes_per_s"], rates]}
+
     arm = definitions.pop("Arm")
     sections: dict[str, Any] = model["properties"]
     del sections["arms"]

@@ -165,7 +165,7 @@ def modes(graph: nx.Graph) -> tuple[np.ndarray, np.ndarray]:
 def rounds(topology: Any, start: torch.Tensor, count: int) -> list[float]:
     """Return the distances between workers after 0, 1, 2, … rounds of D-PSGD without gradient steps."""
     arm = only_arm(
-        algorithm={"name": "dpsgd"},
+        algorithm={"name": "dpsgd", "order": "combine_then_adapt"},  # a step then counts only after its round
         workers=len(start),
         topology=topology,
         optimizer={"learning_rate": 0.0},

@@ -137,7 +137,15 @@ class Stored:
 
     def over_time(self, arm, column):
         """Return the seeds at the probes of all of them, until the first one ends. Each keeps its latest value."""
-        return self.by_seed(arm, column).ffill().loc[: self.tasks[arm]["time_s"].min()]
+        seeds = self.by_seed(arm, column).ffill().loc[: self.tasks[arm]["time_s"].min()]
+        return self._with_final_values(seeds, arm, column, "time_s")
+
+    def _with_final_values(self, seeds, arm, column, x):
+        """Append the last value of each seed, at the mean of their last `x`, if the seeds end at different ones."""
+        final = self.probes[self.probes["arm"] == arm].groupby("seed").last()
+        if final[x].nunique() > 1:
+            seeds.loc[final[x].mean()] = final[column].to_numpy(float)
+        return seeds
 
     def distance_over_time(self, arm):
         """Return the consensus distance. If all probes see 0 although the workers differ, the samples replace them.
@@ -161,7 +169,7 @@ class Stored:
         curves = [self.rows("probes", arm, seed).groupby(count)[column].last() for seed in self.seeds]
         grid = min(curves, key=lambda curve: curve.index[-1]).index.to_numpy(float)
         interpolated = [np.interp(grid, curve.index.to_numpy(float), curve) for curve in curves]
-        return pd.DataFrame(np.transpose(interpolated), grid)
+        return self._with_final_values(pd.DataFrame(np.transpose(interpolated), grid), arm, column, count)
 
     def rate_between(self, arm, start_s, end_s):
         """Return the median steps per second in an interval, at whose ends the steps were counted."""

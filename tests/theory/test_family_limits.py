@@ -115,7 +115,7 @@ PAIRS: dict[str, tuple[dict[str, Any], dict[str, Any], dict[str, Any]]] = {
     ),
     "no neighbour that is not waited for": (
         {"name": "hop", "backup": 0, "gap": 1},
-        {"name": "dpsgd"},
+        {"name": "dpsgd", "order": "combine_then_adapt"},
         RING,
     ),
     "a random group of all": (
@@ -218,7 +218,7 @@ def test_two_algorithms_that_coincide_in_a_limit_take_the_same_path(why: str) ->
 def test_algorithms_that_differ_have_different_results() -> None:
     """The comparison can fail: another period, and another order."""
     local = observed(algorithm={"name": "local_sgd", "period": 1})[0]
-    for other in ({"name": "local_sgd", "period": 2}, {"name": "dpsgd"}):
+    for other in ({"name": "local_sgd", "period": 2}, {"name": "dpsgd", "order": "combine_then_adapt"}):
         with pytest.raises(AssertionError, match="not close"):
             same_points(local, observed(algorithm=other, **COMPLETE)[0], least=5)
 

@@ -103,7 +103,7 @@ def test_a_resumed_run_is_the_whole_run(order, tmp_path, pretend):
 
 
 def test_one_round_is_the_default():
-    stated, default = (run(algorithm).scenario.to_yaml() for algorithm in (dpsgd(ORDERS[0], 1), "dpsgd"))
+    stated, default = (run(algorithm).scenario.to_yaml() for algorithm in (dpsgd(ORDERS[1], 1), "dpsgd"))
     assert stated == default
 
 
@@ -116,7 +116,9 @@ class WithRequiredField(DPSGD):
 
     def worker(self, w):
         while self.gossip_rounds == 3:
-            yield from self.combine_then_adapt(w)
+            yield from w.local_steps(1)
+            w.x = yield from self.average(w)
+            yield from self.further_rounds(w)
 
 
 class Plain(DPSGD):
@@ -129,4 +131,4 @@ class Plain(DPSGD):
     ids=["field", "required field", "inherited"],
 )
 def test_a_subclass_has_the_rounds(algorithm):
-    np.testing.assert_allclose(run(algorithm).values()[-1], in_numpy(ORDERS[0], 3), atol=1e-12)
+    np.testing.assert_allclose(run(algorithm).values()[-1], in_numpy(ORDERS[1], 3), atol=1e-12)

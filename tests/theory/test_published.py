@@ -22,14 +22,15 @@ from support.several import DIM
 
 def test_dpsgd_follows_its_published_equations(eta: Rate) -> None:
     """Lian et al. 2017, algorithm 1: x_{k+1,i} = Σ_j W_ij x_{k,j} − γ ∇F_i(x_{k,i})."""
-    run = Run({"name": "dpsgd"}, eta)
+    run = Run({"name": "dpsgd", "order": "combine_then_adapt"}, eta)
     x = run.start
     for k in range(K):
         x = RING @ x - eta(k) * run.checked_gradients(k, x)
 
 
 def test_dpsgd_that_steps_first_follows_its_published_equations(eta: Rate) -> None:
-    run = Run({"name": "dpsgd", "order": "adapt_then_combine"}, eta)
+    """Koloskova et al. 2020, decentralized SGD: x ← W (x − η ∇F(x)). This order is the default."""
+    run = Run({"name": "dpsgd"}, eta)
     x = run.start
     for k in range(K):
         x = RING @ (x - eta(k) * run.checked_gradients(k, x))
@@ -75,12 +76,25 @@ def test_choco_with_top_k_follows_its_published_algorithm(fraction: float, eta: 
 
 def test_gradient_tracking_follows_its_published_equations(eta: Rate) -> None:
     """Nedić, Olshevsky, Shi 2017, DIGing: x ← W x − α y; y ← W y + ∇f(x new) − ∇f(x old), y = ∇f(x) at first."""
-    run = Run({"name": "gradient_tracking"}, eta, compute={"time_s": 0.1})
+    run = Run({"name": "gradient_tracking", "order": "combine_then_adapt"}, eta, compute={"time_s": 0.1})
     x = run.start
     old = run.checked_gradients(0, x)
     y = old
     for k in range(1, K):
         x = RING @ x - eta(k - 1) * y
+        new = run.checked_gradients(k, x)
+        y = RING @ y + new - old
+        old = new
+
+
+def test_gradient_tracking_steps_first_by_default(eta: Rate) -> None:
+    """As `gradient_tracking` of epfml/relaysgd: x ← W (x − η y), and y as in DIGing."""
+    run = Run({"name": "gradient_tracking"}, eta, compute={"time_s": 0.1})
+    x = run.start
+    old = run.checked_gradients(0, x)
+    y = old
+    for k in range(1, K):
+        x = RING @ (x - eta(k - 1) * y)
         new = run.checked_gradients(k, x)
         y = RING @ y + new - old
         old = new

@@ -74,7 +74,8 @@ def test_event_triggered_matches_its_loop(run, threshold, decay, gamma, eta):
 def test_a_broadcast_in_every_step_is_dpsgd(trigger):
     sections = {**Quadratics(M).sections, "topology": "ring"}
     triggered = iterates(8, algorithm={"name": "event_triggered", **trigger}, **sections)
-    np.testing.assert_allclose(triggered, iterates(8, algorithm={"name": "dpsgd"}, **sections), atol=1e-12)
+    dpsgd = {"name": "dpsgd", "order": "combine_then_adapt"}
+    np.testing.assert_allclose(triggered, iterates(8, algorithm=dpsgd, **sections), atol=1e-12)
 
 
 @pytest.mark.parametrize(("latency_s", "keeps_mean"), [(1.0, True), (1.5, False)])

@@ -4,21 +4,36 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable
+from contextlib import suppress
 from pathlib import Path
 
-from ...base.errors import printable
+from ...base.errors import InputError, printable
 from ...base.files.lock import locked
 from ...base.formatting import joined
 from ...base.process.call_cache import warn_once
 from ...tables.earlier_runs import is_moving, move_to_earlier
 from ...tables.layouts import SWEEP, TUNED_SWEEP, Layout
-from ..identity import versions
+from ...tables.migrations import changed_defaults
+from ...tables.own_files import SCENARIO
+from ...tables.run_directory import RunDirectory
+from ..identity import list_changes, versions
+from .other_probes import folders_with_scenario
 
 
 def other_version(path: Path, layout: Layout) -> str:
     """Return the versions of gossim, other than this one, that have written the work in a directory, as words."""
     others = layout.versions(path) - {versions()["gossim"]}
     return printable(joined(sorted(others))) if others else ""
+
+
+def former_defaults(path: Path, layout: Layout) -> list[str]:
+    """Describe the changed defaults that the first run in a directory of another version has used."""
+    points = [file.parent for file in sorted(path.glob(f"points/**/{SCENARIO}"))]
+    folders = folders_with_scenario(path) or points
+    for folder in folders[:1]:
+        with suppress(InputError):  # a damaged run is set aside all the same
+            return changed_defaults(RunDirectory(folder).scenario(), other_version(path, layout))
+    return []
 
 
 def must_move(path: Path, layout: Layout) -> bool:
@@ -44,6 +59,8 @@ def set_aside_other_version(path: Path, layout: Layout, check: Callable[[], obje
 
     if version := other_version(kept, layout):
         moved = f"{path}: held the work of gossim {version}, so this command starts afresh."
+        if changes := former_defaults(kept, layout):
+            moved += f" Changed since: {list_changes(changes)}."
         warn_once(f"{moved} The earlier results are kept in {kept}. {how_to_use(kept, layout)}")
 
 

@@ -179,9 +179,9 @@ def test_workers_that_only_wait_are_not_disturbed():
     assert push_s > 0
 
 
-def test_the_headline_says_that_no_arm_is_disturbed():
+def test_the_headline_says_that_no_arm_has_extra_drift():
     scenario = TRAINING | DISTURBANCES["slowdown"] | {"arms": ["allreduce", "dpsgd"], "metric": "recovery_time_s"}
-    assert "No arm is disturbed" in str(gossim.run(scenario, quiet=True, jobs=1))
+    assert "No arm has extra drift" in str(gossim.run(scenario, quiet=True, jobs=1))
 
 
 @pytest.mark.system
@@ -293,7 +293,7 @@ def test_a_disturbed_arm_without_a_value_gets_its_reason():
     scenario = TRAINING | {"network": network, "until": {"time_s": 2}, "metric": "recovery_time_s"}
     text = str(gossim.run(scenario | {"arms": {"rounds": ARMS["rounds"], "push": ARMS["push"]}}, quiet=True, jobs=1))
     assert "still disturbed" in text
-    assert "not disturbed" not in text
+    assert "no extra drift" not in text
 
 
 def test_tuning_refuses_it():

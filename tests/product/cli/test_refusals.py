@@ -155,7 +155,7 @@ def test_waiting_with_a_timeout_for_workers_that_are_up_costs_no_events() -> Non
     """Four workers take one step each. Waking them at every timeout would be 2.5 million events."""
     crash = {"name": "crash", "workers": [0], "at_s": 140_000.0}
     arm = only_arm(
-        algorithm={"name": "dpsgd", "timeout_s": 0.05},
+        algorithm={"name": "dpsgd", "order": "combine_then_adapt", "timeout_s": 0.05},
         network={"latency_s": 1e5, "bandwidth_bytes_per_s": None},
         until={"time_s": 150_000.0},
         probe={"every_s": 10_000.0},

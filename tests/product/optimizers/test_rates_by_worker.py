@@ -62,7 +62,7 @@ def test_each_gradient_counts_with_its_workers_rate(name: str) -> None:
 
 
 def test_gradient_tracking_uses_each_workers_rate_as_by_hand() -> None:
-    """x_i ← Σ W x_j − η_i y_i;  y_i ← Σ W y_j + the change of its gradient. The first round's W is exact: 1/M."""
+    """x_i ← Σ W (x_j − η_j y_j);  y_i ← Σ W y_j + the change of its gradient. W is 1/M."""
     arm = only_arm(
         algorithm={"name": "gradient_tracking"}, optimizer={"learning_rate": RATES}, compute={"time_s": 0.1},
         network={"latency_s": 0.0, "bandwidth_bytes_per_s": None}, until={"gradient_steps": 12},
@@ -73,7 +73,7 @@ def test_gradient_tracking_uses_each_workers_rate_as_by_hand() -> None:
     latest = torch.stack([problem.gradient(x[m], m, 0) for m in range(4)])
     y = latest.clone()
     for step in range(1, 4):
-        x = x.mean(dim=0) - eta * y
+        x = (x - eta * y).mean(dim=0).repeat(4, 1)
         gradient = torch.stack([problem.gradient(x[m], m, step) for m in range(4)])
         y = y.mean(dim=0) + gradient - latest
         latest = gradient

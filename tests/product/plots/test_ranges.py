@@ -45,7 +45,8 @@ def test_an_error_above_the_rounding_has_no_shade_but_the_goal_of_averaging():
 @pytest.mark.parametrize("has_steady_arm", [True, False])
 def test_a_growing_distance_widens_the_axis_only_if_all_arms_grow(has_steady_arm):
     """On a ring of four, the disagreement is multiplied by 1/3 plus the rate in each step."""
-    arms = {"apart": {"algorithm": "dpsgd", "topology": "ring", "optimizer": {"learning_rate": 0.75}}}
+    overlapping = {"name": "dpsgd", "order": "combine_then_adapt"}
+    arms = {"apart": {"algorithm": overlapping, "topology": "ring", "optimizer": {"learning_rate": 0.75}}}
     if has_steady_arm:
         arms["steady"] = {"algorithm": "dpsgd", "topology": "ring"}
     problem = {"model": {"name": "quadratic", "spectrum": [1], "gradient_noise": 1}}

@@ -163,7 +163,7 @@ def test_quadratics_that_differ_by_worker(diagonal):
         task.hessians = task.hessians * np.eye(3)
     sections, x = {**task.sections, **model(**keys), **DPSGD}, [task.optima[::-1]]
     for _ in range(5):
-        x.append(ring(5) @ x[-1] - task.rate * task.gradients(x[-1]))
+        x.append(ring(5) @ (x[-1] - task.rate * task.gradients(x[-1])))
     np.testing.assert_allclose(iterates(5, **sections), x, **EXACT)
 
     def loss(point):

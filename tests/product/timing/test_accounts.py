@@ -11,6 +11,7 @@ import gossim
 from gossim.algorithms import AnyCompression
 
 CLUSTER = {"workers": 4, "problem": "none", "compute": {"time_s": 1}, "probe": {"every_s": 1}}
+OVERLAPPING = {"name": "dpsgd", "order": "combine_then_adapt"}
 RING_ROUND = 4 * 2 * 100
 
 
@@ -27,7 +28,7 @@ def crash(worker, at_s):
 @pytest.mark.parametrize("bandwidth", [None, 500])
 def test_each_probe_counts_the_rounds_that_are_over(sharing, bandwidth, caplog):
     network = {"bandwidth_bytes_per_s": bandwidth, "sharing": sharing}
-    probes = run("dpsgd", network, topology="ring", until={"steps": 3}).probes
+    probes = run(OVERLAPPING, network, topology="ring", until={"steps": 3}).probes
     assert probes["bytes_sent"].tolist() == [rounds * RING_ROUND for rounds in range(4)]
     assert probes["messages_sent"].tolist() == [0, 8, 16, 24]
     assert "can carry" not in caplog.text
@@ -45,7 +46,7 @@ def test_a_run_that_ends_during_its_first_transfer_is_too_short_and_not_silent()
 def test_a_crash_counts_the_bytes_that_had_left(sharing, left):
     """Worker 0 sends two messages from time 0 on. No other transfer ends before 10 s."""
     network = {"bandwidth_bytes_per_s": 10, "sharing": sharing}
-    probes = run("dpsgd", network, topology="ring", until={"time_s": 5}, **crash(0, 3)).probes
+    probes = run(OVERLAPPING, network, topology="ring", until={"time_s": 5}, **crash(0, 3)).probes
     assert probes["bytes_sent"].tolist() == [0, 0, 0, left, left, left]
 
 

@@ -123,7 +123,7 @@ ROUNDED = {"compression": {"name": "quantize", "bits": 4}}
 
 def test_dpsgd_adds_differences_of_rounded_parameters() -> None:
     """x_i ← x_i + Σ_j W_ij (Q(x_j) − Q(x_i)) − η g_i."""
-    run, q = Run({"name": "dpsgd", **ROUNDED}), Rounded(4)
+    run, q = Run({"name": "dpsgd", "order": "combine_then_adapt", **ROUNDED}), Rounded(4)
     x = run.start
     for k in range(K):
         sent = q(x)

@@ -258,10 +258,15 @@ def test_the_workers_are_averaged_before_the_seeds(trained, name, column):
 
 
 def loss_against(arm, column):
-    """Return the counts of the seed that ends lowest, and the loss of each seed at these counts."""
+    """Return the counts of the seed that ends lowest, and the loss of each seed at these counts.
+
+    The final losses follow, at the mean of the final counts.
+    """
     counts = seeds_of(arm, column)
+    losses = seeds_of(arm, "test_loss")
     grid = counts[counts[:, -1].argmin()]
-    return grid, [np.interp(grid, *curve) for curve in zip(counts, seeds_of(arm, "test_loss"), strict=True)]
+    interpolated = [np.interp(grid, *curve) for curve in zip(counts, losses, strict=True)]
+    return np.append(grid, counts[:, -1].mean()), np.column_stack([interpolated, losses[:, -1]])
 
 
 def test_the_loss_against_steps_cost_and_energy(trained):

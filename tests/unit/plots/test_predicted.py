@@ -35,7 +35,7 @@ ARMS: dict[str, dict[str, Any]] = {
     "rounds": {"algorithm": {"name": "local_sgd", "period": 4}},
     "late": {"algorithm": {"name": "adpsgd"}, "network": {"latency_s": 0.01, "bandwidth_bytes_per_s": None}},
     "ring": {"algorithm": {"name": "adpsgd"}, "topology": {"name": "ring"}},
-    "mixed": {"algorithm": {"name": "dpsgd"}, "topology": {"name": "ring"}},
+    "mixed": {"algorithm": {"name": "dpsgd", "order": "combine_then_adapt"}, "topology": {"name": "ring"}},
     "push_on_ring": {"algorithm": {"name": "gosgd_push", "push_probability": 0.5}, "topology": {"name": "ring"}},
 }
 

@@ -121,6 +121,7 @@ def test_the_further_probes_do_not_cost_a_run_its_values():
 def test_a_time_in_steps_is_the_step_that_meets_the_target():
     scenario = {key: SHORT[key] for key in SHORT.keys() - {"compute", "network"}}
     scenario |= {"until": {"steps": 250}, "repeats": 2, "target": {"test_loss": 1.0}}
+    scenario["arms"] = [{"name": "dpsgd", "order": "combine_then_adapt"}]  # it meets the target between two seconds
     results = run(scenario)
     first = results.probes.query("test_loss <= 1").groupby("seed").first()
     assert (first["time_s"] % 1).any()

@@ -222,16 +222,7 @@ def seeds_in_chart(run, key, arm):
     column, _, x = key.removeprefix("animation_").partition("_by_")
     if column == "consensus_distance":
         return run.distance_over_time(arm)
-    if x == "time":
-        x = "time_s"
-        seeds = run.over_time(arm, column)
-    else:
-        seeds = run.over_count(arm, column, x)
-
-    if column == run.loss:
-        final = run.probes[run.probes["arm"] == arm].groupby("seed").last()
-        if final[x].mean() > seeds.index[-1]:
-            seeds.loc[final[x].mean()] = final[column].to_numpy(float)
+    seeds = run.over_time(arm, column) if x == "time" else run.over_count(arm, column, x)
     return seeds.set_axis(seeds.index / 1000) if x == "bytes_sent" else seeds
 
 

@@ -70,7 +70,7 @@ def recovery_cell(run, arm):
     """The samples are not stored, so the times of the tasks come from the manifest."""
     stored = [entry["recoveries"][0] for entry in run.entries if entry["arm"] == arm]
     if 2 * stored.count("not disturbed") >= len(stored):
-        return ["not disturbed"]
+        return ["no extra drift"]
     time_s = statistics.median({"not disturbed": 0, "missed": math.inf}.get(each, each) for each in stored)
     return [time_s] if time_s < math.inf else [">", run.tasks[arm]["time_s"].min() - run.outages[0][1]]
 

@@ -19,7 +19,7 @@ from support.shown import listed_parameters
         (ALGORITHMS["moshpit"], "period = 1 (>= 1)"),
         (ALGORITHMS["allreduce"], "collective = ring"),
         (ALGORITHMS["allreduce"], "timeout_s = null (> 0)"),
-        (ALGORITHMS["dpsgd"], "order = combine_then_adapt (or adapt_then_combine)"),
+        (ALGORITHMS["dpsgd"], "order = adapt_then_combine (or combine_then_adapt)"),
         (ALGORITHMS["choco"], "compression: none, top_k, random_k, sign, quantize, low_rank (required)"),
         (ALGORITHMS["downpour"], "staleness_aware = false"),
         (ALGORITHMS["ssp"], "staleness >= 0 or null (required)"),
