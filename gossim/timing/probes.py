@@ -14,7 +14,7 @@ from .nodes.worker import Worker
 from .state.accounting import accounting_totals
 from .state.context import Context
 from .state.distance_samples import SampleTimes
-from .state.probe_stats import ByWorker, Population, ProbeStats
+from .state.probe_stats import ByWorker, Population, ProbeStats, sitting_out
 
 
 class Probed(Protocol):
@@ -104,6 +104,7 @@ class Probes:
             accounts=self._accounts(time_s),
             is_last=is_last,
             sample_shares=self.sample_times.shares(self._clock.now) if self.sample_times else (),
+            sitting_out=sitting_out(world.workers) if world.servers else (),
         )
 
         context.program.probe_copies(rows, stats)

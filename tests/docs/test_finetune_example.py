@@ -1,6 +1,8 @@
 """The example of a pretrained model runs, if its libraries and weights are on this machine."""
 
 import os
+import re
+import runpy
 import subprocess
 import sys
 
@@ -33,7 +35,21 @@ def test_it_lowers_the_loss(tmp_path):
 
 
 @pytest.mark.system
-def test_the_guide_on_sites_leads_to_an_adapter_and_a_cost(tmp_path):
+def test_the_guide_shows_what_its_program_prints(folder, capsys):
+    page = (ROOT / "docs" / "guides" / "fine_tuning.md").read_text("utf-8")
+    program, with_features = re.findall(r"```python\n(.*?)```", page, re.DOTALL)
+    (answer,) = re.findall(r"```text\n(.*?)```", page, re.DOTALL)
+
+    (folder / "clinics.py").write_text(program + with_features, "utf-8")
+    runpy.run_path("clinics.py", run_name="__main__")
+    before, found, after = capsys.readouterr().out.partition(answer)
+    assert found, before
+    assert "of each site" in after
+    assert (folder / "sites.png").exists()
+
+
+@pytest.mark.system
+def test_the_example_on_sites_leads_to_an_adapter_and_a_cost(tmp_path):
     pytest.importorskip("peft", reason="needs the extra gossim[lora]")
     copy_examples(tmp_path, "sites.py")
     search_path = os.pathsep.join([str(ROOT), *sys.path])

@@ -15,7 +15,7 @@ from .verdicts import needs_longer_runs, too_few_seeds
 def about_communication(tasks: PairedTasks) -> str | None:
     """Say whether some arm beats both no communication and one worker. Returns None if the run has no controls."""
     arms = tasks.scenario.arms
-    if NO_COMMUNICATION not in arms or tasks.finals[0] not in tasks.scenario.measured:
+    if NO_COMMUNICATION not in arms or tasks.finals[0].removeprefix("own_") not in tasks.scenario.measured:
         return None
     against = tasks.against_controls()
     own = [arm for arm in against.verdicts if arm not in CONTROLS]
@@ -48,7 +48,7 @@ def about_communication(tasks: PairedTasks) -> str | None:
         if all(advantages):
             remedy = "To test whether communication helps, end all runs at the same `until.time_s`."
             return f"No arm of the scenario is shown to beat {controls}, but {advantages[0]} {remedy}"
-    if fair:  # so the problem is not at fault
+    if fair or tasks.has_sites:  # the problem is not at fault, and training alone may be the answer
         return f"No arm of the scenario is shown to beat {controls}.{synchronous}"
     return _why_no_winner(tasks, own[0], against.verdicts[own[0]], controls)
 

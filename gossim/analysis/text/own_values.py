@@ -12,7 +12,7 @@ from ..measures.averaging import BIAS
 from ..measures.mixing_weights import LARGEST_ALPHA, SMALLEST_ALPHA
 from ..measures.sampled_distance import DISTANCE
 from ..measures.singled_out import WEIGHT
-from .columns import AGREED, OWN, Columns, format_own_score
+from .columns import AGREED, OWN, Columns, format_own_score, has_own_scores
 from .names import AT_FLOOR
 
 BY_WORKER = {
@@ -35,8 +35,7 @@ def own_columns(rows: Sequence[ArmResult]) -> Columns:
     if metric in BY_WORKER:
         return _singled_out_columns(rows, *BY_WORKER[metric])
 
-    differing = [row for row in rows if 0 < row.median(DISTANCE) < math.inf]
-    if metric in block.scenario.measured and any(not math.isnan(row.block.own(row.name, metric)) for row in differing):
+    if metric in block.scenario.measured and has_own_scores(rows, metric):
         return {OWN: [format_own_score(row, metric) for row in rows]}
     return {}
 

@@ -20,6 +20,7 @@ from ..partition import IID, AnyPartition, WorkerSamples
 from ..task import Task
 from ._conversion import is_mapped
 from ._dataset import Dataset, torch_type
+from ._loaders import Site
 from ._on_demand import OnDemand, seen, subset
 from ._splits import FOR_TRIALS, Validation, held_out, held_out_count, stratified_split
 from ._targets import Tasks
@@ -113,6 +114,7 @@ class DataSpec(Frozen):
             x = np.asarray(x, torch_type(x.dtype))
         columns = {name: values[kept] for name, values in data.columns.items()}
         validation = subset(x, held), subset(y, held)
+        data = replace(data, sites=_with_held_out(data.sites, np.arange(len(y))[held]))
         data = data.keeping(kept) if self.lists_given_rows else data
         return replace(data, train_x=subset(x, kept), train_y=subset(y, kept), columns=columns, validation=validation)
 
@@ -157,6 +159,13 @@ class DataSpec(Frozen):
     def version(self) -> object:
         """Return a hashable value that changes whenever the content does, which invalidates the cache."""
         return None
+
+
+def _with_held_out(sites: Sequence[Site], held: np.ndarray) -> tuple[Site, ...]:
+    """Count the validation samples of each site, given their sorted indices among the training samples of all."""
+    ends = np.cumsum([0, *(site.train_samples for site in sites)])
+    counts = np.diff(np.searchsorted(held, ends)).tolist()
+    return tuple(site._replace(validation_samples=count) for site, count in zip(sites, counts, strict=True))
 
 
 class ReadSpec(DataSpec):

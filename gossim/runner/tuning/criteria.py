@@ -18,9 +18,12 @@ LONGER = 1.5
 """The factor on the limits of trials that hold out data. With fewer samples, they reach a target later."""
 
 NO_SPLIT = (
-    "the target is a test score, so tuning needs validation data, but it cannot hold them out ({}); state "
-    "problem.data.validation, with `own` for a split of your own, or a target on the training data"
+    "tuning needs validation data for a test score, but it cannot hold them out ({}); state problem.data.validation, "
+    "with `own` for a split of your own, or a target or a metric on the training data"
 )
+
+OWN_LOSS = "own_validation_loss"
+"""Judges own models. By its training loss, a small site would get the learning rate at which it overfits most."""
 
 
 class Criteria(NamedTuple):
@@ -38,19 +41,20 @@ class Criteria(NamedTuple):
 
     def applied(self, trials: Scenario) -> Scenario:
         """Return trials that have the scenario's data and target with their own instead. Raises InputError."""
-        if trials.target is None or trials.target.measure in self.target:
+        keeps_target = trials.target is None or trials.target.measure in self.target
+        if keeps_target and not self.holds_out:
             return trials
 
-        target = self.target
+        target = self.target or None
         data = trials.to_data()
         if not self.holds_out:
             return trials._parse_expansion(data | {"target": target}, trials._assumed, "the trials", alone=False)
 
-        shared = data | _with_held_out(trials) | {"target": target}
+        shared = data | _with_held_out(trials, bool(target)) | {"target": target}
         del shared["arms"]
         arms = {}
         for name, arm in trials.arms.items():
-            sections = arm.model_dump(mode="json") | _with_held_out(arm)
+            sections = arm.model_dump(mode="json") | _with_held_out(arm, bool(target))
             arms[name] = {"algorithm": sections.pop("algorithm"), **difference(sections, shared)}
 
         try:
@@ -64,13 +68,20 @@ class Criteria(NamedTuple):
         return held_out
 
 
-def trial_criteria(scenario: Scenario, is_timed: bool = True) -> Criteria:
-    """Return the criteria for a scenario. `is_timed` says whether the time to its target, if any, selects."""
+def trial_criteria(scenario: Scenario, is_timed: bool = True, judges_own_models: bool = False) -> Criteria:
+    """Return the criteria for a scenario.
+
+    Args:
+        scenario: The scenario that is tuned.
+        is_timed: Whether the time to its target, if any, selects.
+        judges_own_models: Whether `OWN_LOSS` selects in some arm.
+    """
     target = scenario.target
     with_data = [each for each in (scenario, *scenario.arms.values()) if each.problem and each.problem.data]
     has_validation = bool(with_data) and all(each.measures("validation_loss") for each in with_data)
     is_on_test_data = bool(with_data and target and part_of(target.measure) == "test")
-    holds_out = is_timed and is_on_test_data and not has_validation
+    needs_validation = judges_own_models or (is_timed and is_on_test_data)
+    holds_out = needs_validation and not has_validation
 
     loss = "validation_loss" if has_validation or holds_out else "train_loss"
     if all(arm.measures("mean_error") for arm in scenario.arms.values()):  # plain averaging has no loss
@@ -96,7 +107,7 @@ def _partition_error(arm: Settings, seed: int) -> str:
     return ""
 
 
-def _with_held_out(settings: Settings) -> ScenarioDict:
+def _with_held_out(settings: Settings, is_timed: bool) -> ScenarioDict:
     """Return the sections that change if the shared settings, or an arm, hold out data. Raises InputError."""
     data = settings.problem.data if settings.problem else None
     if data is None or data.validates:
@@ -111,7 +122,7 @@ def _with_held_out(settings: Settings) -> ScenarioDict:
         if (limits["train_samples"] or 0) > remaining:
             limits["train_samples"] = remaining
 
-    if not _has_own_schedule(settings):
+    if is_timed and not _has_own_schedule(settings):
         sections["until"] = {key: _longer(limit) for key, limit in sections["until"].items()}
     return sections
 

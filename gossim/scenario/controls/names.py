@@ -34,6 +34,9 @@ MEANINGS = {
 }
 """What each control does, as a phrase that follows its name."""
 
+WITH_OWN_MODELS = {NO_COMMUNICATION: "lets each worker train alone", ONE_WORKER: "trains on all their data"}
+"""The `MEANINGS` that change if the workers came with their own data."""
+
 REPLACEABLE = (SYNC_BALANCED, SYNC_ACCUMULATE, SYNC_NESTEROV, LOCAL_DELAYED, LOCAL_TIMED)
 """The controls that give way to a user's arm of the same name."""
 

@@ -62,11 +62,8 @@ def test_each_site_has_the_scores_of_the_first_and_the_last_mean_model(tmp_path)
     assert sites[["time_s", "worker"]].values.tolist() == [[time, worker] for time in (0, 12) for worker in range(3)]
     assert list(sites.test_loss) == pytest.approx([loss_on(model, each) for model in models for each in TEST], rel=1e-5)
     assert sites.test_perplexity.notna().all()
-
-    first = loss_on(models[0], TEST[2])
-    last = loss_on(models[1], TEST[2])
-    assert f"worker 2 ends worse than it began: its test loss goes from {first:.3g} to {last:.3g} in" in screen(results)
-    assert "the same holds" not in screen(results)
+    assert list(sites.own_test_loss) == list(sites.test_loss)
+    assert 'With "ddp", these sites end worse than they began: site 2.' in screen(results)
 
 
 def test_the_sites_have_the_batch_statistics_of_the_saved_model():
@@ -115,7 +112,7 @@ def test_a_sweep_and_a_reused_task_keep_the_sites(tmp_path):
     swept = gossim.sweep(
         described(sweep={"optimizer.learning_rate": [0.2, 0.3]}), out=tmp_path / "sweep", figures=False
     )
-    assert "site of worker 2 ends worse" in screen(swept)
+    assert "end worse than they began: site 2" in screen(swept)
 
     first = run(out=tmp_path / "run")
     both = run(out=tmp_path / "run", arms={"ddp": "allreduce", "gossip": "dpsgd"})
