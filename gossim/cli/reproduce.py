@@ -10,7 +10,7 @@ import typer
 from ..base.errors import InputError, did_you_mean, printable
 from ..base.files.shipped import named_scenarios
 from ..base.formatting import counted
-from ..base.process.console import new_console, show_table, show_warnings
+from ..base.process.console import new_console, show_warnings
 from .options import Changes, Jobs, Varied, parse_vary_option, permit_imports
 from .overrides import default_name, load_with_changes
 
@@ -24,6 +24,9 @@ if TYPE_CHECKING:
 NAMES = "Results to run, or `all` for all quick ones. Without a name, list them."
 OUT = "Keep the tables of each run in a directory under DIR, from which it also resumes."
 FROM = "Instead of running the result, measure this finished run of its scenario, or of an edited copy."
+
+SHOWN = ("arm", "measure", "source", "gossim", "verdict")
+"""The columns of the comparison that a terminal shows."""
 
 
 def reproduce_command(
@@ -70,7 +73,8 @@ def reproduce_command(
         _show_result(console, name, RESULTS[name], compared, results.scenario.repeats)
         rows += compared
     paired = [row for row in rows if row.value]
-    console.print(LEGEND)
+    if not all(row.agrees for row in paired):
+        console.print(LEGEND)
     if paired:
         console.print(f"{sum(row.agrees for row in paired)} of {len(paired)} values agree with their source.")
     noisy = sum(row.verdict == TOO_NOISY for row in paired)
@@ -141,14 +145,16 @@ def _show_result(console: Console, name: str, published: Published, rows: list[R
 
     from ..published.comparison import HEADINGS
 
-    table = Table(box=box.HORIZONTALS, pad_edge=False, padding=(0, 1, 0, 0))
-    for heading in HEADINGS:
-        table.add_column(heading, no_wrap=True)
-    for row in rows:
-        table.add_row(*(Text(printable(cell)) for cell in row.cells()))
     console.print(f"{name}: {published.title} ({counted(seeds, 'seed')})", style="bold")
-    console.print(f"Source: {published.source}")
-    show_table(console, table, keys=2)
+    console.print(f"Source ({published.kinds}): {published.source}")
     for caveat in published.caveats:
-        console.print(f"Caveat: {caveat}")
-    console.print()
+        console.print(f"- {caveat}")
+
+    # Words wrap within their cells, so that the numbers and the verdict stay side by side.
+    table = Table(box=box.HORIZONTALS, pad_edge=False, padding=(0, 1, 0, 0))
+    for heading in SHOWN:
+        table.add_column(heading, no_wrap=heading in ("arm", "source"), overflow="fold")
+    for row in rows:
+        cells = dict(zip(HEADINGS, row.cells(), strict=True))
+        table.add_row(*(Text(printable(cells[heading])) for heading in SHOWN))
+    console.print(table)

@@ -20,6 +20,7 @@ from .measures import (
     mean_from,
     resolved_variance,
     seconds,
+    site_accuracy,
     summed_deviation,
     times_logged,
     value_at,
@@ -393,6 +394,33 @@ RELAYSGD = Published(
     slow="hours, and needs a GPU",
 )
 
+_HOSPITALS = [site_accuracy(name) for name in ("Cleveland", "Hungary", "Switzerland", "VA")]
+_FEDERATED = (("71.9", 3.3), ("65.0", 11.4), ("64.0", 5.1))
+
+FLAMBY_HEART = Published(
+    "Four hospitals predict heart disease, alone and with FedAvg, FedProx and Scaffold",
+    "FLamby's Fed-Heart-Disease. The values are the means ± standard deviations of the test accuracy over 5 seeds, "
+    "from the files heart_seed42.csv to heart_seed46.csv in owkin/FLamby (a422b61c). The data are by Janosi, "
+    "Steinbrunn, Pfisterer and Detrano 1988, UCI Machine Learning Repository, CC BY 4.0.",
+    tuple(
+        _output(arm, hospital, mean, within=deviation)
+        for arm, accuracies in {
+            "alone": (("74.6", 1.6), ("74.6", 0.6), ("72.5", 12.2), ("70.2", 5.1)),
+            "fedavg": (("73.1", 2.2), *_FEDERATED),
+            "fedprox": (("73.1", 2.2), *_FEDERATED),
+            "scaffold": (("72.7", 1.9), *_FEDERATED),
+        }.items()
+        for hospital, (mean, deviation) in zip(_HOSPITALS, accuracies, strict=True)
+    ),
+    (
+        "These data are a reproduction, and no showcase. With tuned learning rates, no hospital gains over training "
+        "alone. Always answering “sick” beats every published value in Switzerland and at the VA.",
+        "gossim draws other initial models than the source. They cause much of the spread between seeds.",
+        "FedAdam is left out, because its published form has no bias correction, unlike gossim's Adam.",
+    ),
+    slow="about a minute, and a download",
+)
+
 RESULTS: dict[str, Published] = {
     "relaysum_quadratics": RELAYSUM,
     "ringmaster_quadratic": RINGMASTER,
@@ -408,6 +436,7 @@ RESULTS: dict[str, Published] = {
     "dynamic_averaging": DYNAMIC_AVERAGING,
     "fedavg_fashion": FEDAVG,
     "fedavg_sampling": FEDAVG_SAMPLING,
+    "flamby_heart": FLAMBY_HEART,
     "relaysgd_vgg11": RELAYSGD,
 }
 """The published results, by the name of their scenario."""

@@ -87,6 +87,16 @@ def worst_accuracy(label: str, probes: int) -> Measure:
     return Measure(label, measure, "own_models")
 
 
+def site_accuracy(site: str) -> Measure:
+    """Measure the final test accuracy of the model that a site holds, in percent."""
+
+    def measure(sites: pd.DataFrame, arm: Arm) -> float:
+        ends = sites[(sites["site"] == site) & (sites["time_s"] > 0)]
+        return 100 * float(ends["own_test_accuracy"].iloc[-1]) if len(ends) else math.nan
+
+    return Measure(f"{site}, %", measure, "sites")
+
+
 def first_below(label: str, curve: Curve, threshold: float, clock: Curve = steps) -> Measure:
     """Measure the `clock` at the first probe below a threshold."""
 
