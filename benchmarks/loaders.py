@@ -13,23 +13,39 @@ from typing import Any
 
 import torch
 from torch import nn
-from torch.utils.data import DataLoader
+from torch.utils.data import DataLoader, Dataset
 
 import gossim
 
-from .whole_job import BATCH_SIZE, WORKERS, Images
-
+WORKERS = 8
+BATCH_SIZE = 32
 EPOCHS = 3
 SAMPLES = 4096
 
 
-class SlowImages(Images):
+class SlowImages(Dataset[tuple[torch.Tensor, int]]):
+    """Random bytes that are normalized when they are read, and optionally cropped and flipped at random."""
+
     wait_s = 0.0
+
+    def __init__(self, count: int, is_augmented: bool):
+        self.images = torch.randint(256, (count, 1, 28, 28), dtype=torch.uint8)
+        self.labels = torch.randint(10, (count,))
+        self.is_augmented = is_augmented
+
+    def __len__(self) -> int:
+        return len(self.labels)
 
     def __getitem__(self, index: int) -> tuple[torch.Tensor, int]:
         if self.wait_s:
             time.sleep(self.wait_s)
-        return super().__getitem__(index)
+        image = self.images[index]
+        if self.is_augmented:
+            top, left = torch.randint(5, (2,)).tolist()
+            image = nn.functional.pad(image, (2, 2, 2, 2))[:, top : top + 28, left : left + 28]
+            if torch.rand(1) < 0.5:
+                image = image.flip(-1)
+        return (image.float() / 255 - 0.5) / 0.25, int(self.labels[index])
 
 
 def loop(model: nn.Module, train: Any, test: Any) -> None:

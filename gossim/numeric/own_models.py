@@ -21,7 +21,7 @@ Scores = dict[str, Any]
 
 
 class OwnModels:
-    """The model of each worker that takes part: its own parameters, or those of a server.
+    """The model of each worker that takes part: its parameters or a server's, with its own BatchNorm statistics.
 
     Args:
         problem: Computes the scores.
@@ -48,6 +48,7 @@ class OwnModels:
         self._model = model
         self._distances = distances
         self._is_served = stats.served
+        self._have_own_statistics = getattr(problem, "has_own_statistics", False)
         self._on_all_parts: dict[int, Scores] = {}
         self._on_own_test_set: dict[int, Scores] = {}
 
@@ -57,7 +58,8 @@ class OwnModels:
         return not all(map(self._holds_scored_model, self.holders))
 
     def _holds_scored_model(self, worker: int) -> bool:
-        return self._is_pooled or self._is_served or not self._distances[worker]
+        has_its_parameters = self._is_pooled or self._is_served or not self._distances[worker]
+        return has_its_parameters and not self._have_own_statistics
 
     def _score(self, worker: int, part: str | None = None) -> Scores:
         x = self._model if self._is_served else stacked(self._rows[worker])
@@ -114,6 +116,8 @@ class OwnModels:
         scores = [self._scores_on(worker, part) for worker in weights]
 
         means: dict[str, float] = {"workers": len(workers)}
+        if self._have_own_statistics:
+            means["own_statistics"] = 1
         for name, value in next(iter(scores), {}).items():
             if name.startswith(f"{part}_") and value is not None:
                 means[name] = _weighted_mean(np.array([each[name] for each in scores], dtype=float), weights)

@@ -53,7 +53,7 @@ def own_scores(
     by_task = [final_own_scores(scenario, task, by_seed[task["seed"]]) for task in tasks]
 
     medians = {}
-    for column in (*scenario.measured, "workers"):
+    for column in (*scenario.measured, "workers", "own_statistics"):
         values = np.array([each.get(column, math.nan) for each in by_task], dtype=float)
         if not np.isnan(values).all():
             sign = sign_of(scenario, column)

@@ -64,9 +64,7 @@ def large_problem_defaults(scenario: Compared) -> Iterator[Violation]:
     final_samples = [value for key, value in defaults.items() if key.endswith(FINAL_TRAIN_SAMPLES)]
     probe_samples = [value for key, value in defaults.items() if key.endswith(TRAIN_SAMPLES) and value]
     if final_samples and final_samples[0]:
-        rule = (
-            "the default for a run of less than half an epoch; set it to null for the final train_loss on all samples"
-        )
+        rule = "the default for a run of few epochs; set it to null for the final train_loss on all samples"
         yield Violation((FINAL_TRAIN_SAMPLES,), final_samples[0], rule)
     elif probe_samples:
         yield Violation((TRAIN_SAMPLES,), probe_samples[0], "only the last probe measures train_loss on more samples")
