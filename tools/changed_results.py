@@ -62,6 +62,13 @@ PLAIN: Section = {
 DETECTOR: Section = {"heartbeat_timeout_s": 0.2}
 PARTITION = {"groups": [[0, 1], [2, 3]], "from_s": 5, "until_s": 8}
 SCHEDULE = {"name": "warmup", "over_steps": 20, "then": {"name": "milestones", "at_steps": [80], "factor": 0.1}}
+TINY_START = {"name": "warmup", "over_steps": 20, "start_factor": 1e-10}
+
+OVERLAPPING = [
+    {"name": "crash", "workers": [0], "at_s": 0.55, "back_after_s": 8.7, "parameters": "kept"},
+    {"name": "crash", "workers": [1], "at_s": 8.55, "back_after_s": 3, "parameters": "fetched"},
+]
+"""The site with all the work is down when the stale one returns."""
 
 
 def straggler(factor: float) -> Section:
@@ -77,12 +84,14 @@ SITUATIONS: dict[str, Section] = {
     "straggler": straggler(3),
     "101 steps": straggler(3) | {"until": {"steps": 101}},
     "warm-up and drop": {"optimizer": PLAIN["optimizer"] | {"schedule": SCHEDULE}},
+    "warm-up from 1e-10": {"optimizer": PLAIN["optimizer"] | {"schedule": TINY_START}, "dtype": "float32"},
     "crash": crash([3], 0.55),
     "late return, kept": crash([3], 0.55, back_after_s=8.7, parameters="kept"),
     "late return, reset": crash([3], 0.55, back_after_s=8.7, parameters="reset"),
     "late return, fetched": crash([3], 0.55, back_after_s=8.7, parameters="fetched"),
     "return in a round": straggler(1.3) | crash([3], 0.55, back_after_s=8.7, parameters="kept"),
     "outage of all": crash([0, 1, 2, 3], 5.55, back_after_s=0.001, parameters="kept"),
+    "overlapping outages": DETECTOR | {"workers": 2, "faults": OVERLAPPING},
     "partition": DETECTOR | {"network": PLAIN["network"] | {"partitions": [PARTITION]}},
     "lost messages": {"network": PLAIN["network"] | {"loss": 0.05}},
 }
@@ -118,7 +127,7 @@ def outcome(scenario: Section) -> Outcome:
     try:
         results = gossim.run(scenario, quiet=True, jobs=1, figures=False, device="cpu")
     except Exception as error:  # a commit may lack the algorithm or a key, or have a bug
-        return type(error).__name__
+        return "refused" if isinstance(error, gossim.InputError) else type(error).__name__
     last = results.probes.iloc[-1]
     return {measure: float(last[column]) for measure, column in MEASURES.items()}
 
@@ -171,9 +180,13 @@ def report(old: dict[str, Outcome], new: dict[str, Outcome]) -> Iterator[str]:
         mark = "WORSE" if case in worse else ""
         yield f"{mark:5} {case}: {describe_change(old[case], new[case])}"
 
-    errors = sum(isinstance(each, str) for each in new.values())
+    errors = {case: each for case, each in new.items() if isinstance(each, str)}
+    failed = [case for case, error in errors.items() if error != "refused"]
+    for case in failed:
+        yield f"ERROR {case}: {errors[case]}"
+
     totals = f"{len(changed)} of {len(new)} results have changed, and {len(worse)} are worse."
-    yield f"{totals} Scenarios with an error: {errors}."
+    yield f"{totals} Scenarios that are refused: {len(errors) - len(failed)}. Other errors: {len(failed)}."
 
 
 def main() -> None:

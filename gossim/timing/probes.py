@@ -117,6 +117,7 @@ class Probes:
             return None
         workers = self._world.workers
         useful = sum(worker._tally.useful_ticks(self._clock.now) for worker in workers)
+        useful -= context.lost_work(workers).ticks
         return accounting_totals(context.settings, context.network, time_s, useful / len(workers) / PER_SECOND)
 
     def schedule_samples(self) -> None:

@@ -29,14 +29,15 @@ def test_the_report_marks_what_is_worse(tool):
         "fails": "RunError",
         "added": before,
     }
-    old = dict.fromkeys(new, before) | {"added": "ScenarioError"}
+    old = dict.fromkeys(new, before) | {"added": "refused"}
     assert list(tool.report(old, new)) == [
         "      slower: loss 1.25, steps 0.80",
         "WORSE worse: loss 2.00, steps 1.00",
         "WORSE diverges: loss nan, steps 1.00",
         "WORSE fails: runs -> RunError",
-        "      added: ScenarioError -> runs",
-        "5 of 6 results have changed, and 3 are worse. Scenarios with an error: 1.",
+        "      added: refused -> runs",
+        "ERROR fails: RunError",
+        "5 of 6 results have changed, and 3 are worse. Scenarios that are refused: 0. Other errors: 1.",
     ]
 
 
@@ -51,4 +52,4 @@ def test_a_commit_runs_the_scenarios_that_it_accepts(tool):
     calm = tool.scenarios(["sgd"])["sgd: calm"]
     found = tool.outcomes_at("HEAD", {"calm": calm, "unknown key": calm | {"novelty": 1}})
     assert found["calm"]["steps"] == 4 * 140
-    assert found["unknown key"] == "ScenarioError"
+    assert found["unknown key"] == "refused"

@@ -1,7 +1,8 @@
 """DiLoCo and SlowMo under outages, as loops in NumPy.
 
-A run tells a loop when each event happens, and which workers are in time for a mean. The loop decides whose state is
-stale, and computes every parameter. Worker m has the loss ½ (x − x⋆_m)ᵀ A (x − x⋆_m), starts at 0, and uses plain SGD.
+A run tells a loop when each event happens, and which workers are in time for a mean. The loop decides whose state holds
+the most work, and computes every parameter. Worker m has the loss ½ (x − x⋆_m)ᵀ A (x − x⋆_m), starts at 0, and uses
+plain SGD.
 """
 
 from __future__ import annotations
@@ -61,6 +62,10 @@ class Recorder:
         if worker.crashes:
             self.note(worker, "come_back", worker.returns)
 
+    def fetch(self, worker):
+        if worker.returns == "reset":
+            self.note(worker, "give_up")
+
     def run(self, scenario):
         listeners = (
             (AllReduceMean, "bring", self.bring),
@@ -68,6 +73,7 @@ class Recorder:
             (Group, "_end_round", self.end_round),
             (Worker, "_use_up", self.use_up),
             (Worker, "begin_alone", self.begin_alone),
+            (Worker, "_fetch", self.fetch),
         )
         with ExitStack() as stack:
             for owner, name, listener in listeners:
@@ -110,10 +116,14 @@ class Shared(NamedTuple):
 
 @dataclass
 class Member:
-    """A worker. `stepped` is x after its last step, and `rates` are those of the steps since its last hand-in."""
+    """A worker. `stepped` is x after its last step, and `rates` are those of the steps since its last hand-in.
+
+    `means` counts the means that have led to x.
+    """
 
     x: np.ndarray
     shared: Shared
+    means: int = 0
     stepped: Any = None
     rates: list[float] = field(default_factory=list)
 
@@ -131,6 +141,8 @@ class OuterLoop:
         self.members = [Member(zeros, Shared(zeros, zeros, 0)) for _ in optima]
         self.now_s = 0.0
         self.messages = {}
+        self.means_in = {}
+        self.means_after = {}
         self.handed_in = {}
         self.after_round = {}
         self.probed = []
@@ -153,7 +165,9 @@ class OuterLoop:
         member.rates.append(rate)
 
     def send(self, worker, key):
-        self.messages[key] = self.members[worker].x
+        member = self.members[worker]
+        self.messages[key] = member.x
+        self.means_in[key] = member.means
 
     def gossip(self, worker, key):
         """Add the term of one neighbour on the complete graph."""
@@ -161,29 +175,39 @@ class OuterLoop:
         member.x = member.x + (self.messages[key] - member.stepped) / len(self.members)
 
     def fetch(self, worker, key):
-        self.start_from(worker, self.messages[key])
+        assert self.means_in[key] >= self.members[worker].means, "it has fetched less work than it had"
+        self.start_from(worker, self.messages[key], self.means_in[key])
+
+    def give_up(self, worker):
+        self.members[worker].means = 0
 
     def come_back(self, worker, parameters):
         self.members[worker].rates = []
         if parameters == "reset":
-            self.start_from(worker, np.zeros(len(self.spectrum)))
+            self.start_from(worker, np.zeros(len(self.spectrum)), means=0)
 
-    def start_from(self, worker, x):
-        self.members[worker] = Member(x, Shared(x, np.zeros_like(x), LOST))
+    def start_from(self, worker, x, means):
+        self.members[worker] = Member(x, Shared(x, np.zeros_like(x), LOST), means)
 
     def hand_in(self, worker):
         member = self.members[worker]
         self.handed_in[worker] = member.x, member.rates
         member.rates = []
 
+    def rank(self, worker):
+        """The state with the most work is the best. Of two with as much, it is the newer one."""
+        member = self.members[worker]
+        return member.means, member.shared.version
+
     def average(self, number, in_time, members):
-        """Take the outer step with the workers that have the newest state, and give that state to the others."""
-        newest = max(self.members[worker].shared.version for worker in in_time)
-        contributors = [worker for worker in in_time if self.members[worker].shared.version == newest]
+        """Take the outer step with the workers that have the best state, and give that state to the others."""
+        best = max(map(self.rank, in_time))
+        contributors = [worker for worker in in_time if self.rank(worker) == best]
         shared = self.members[contributors[0]].shared
         for worker in members:
-            if self.members[worker].shared.version != newest:
+            if self.rank(worker) != best:
                 self.members[worker].shared = shared._replace(version=LOST)
+        self.means_after[number] = best[0] + 1
 
         models, rates = zip(*(self.handed_in[worker] for worker in contributors), strict=True)
         rate = np.mean([np.mean(own) for own in rates])
@@ -193,7 +217,9 @@ class OuterLoop:
     def take_mean(self, worker, number):
         member = self.members[worker]
         is_stale = member.shared.version == LOST
+        assert self.means_after[number] > member.means, "the mean replaces more work than it holds"
         member.shared = self.after_round[number]
+        member.means = self.means_after[number]
         kept = 0 if is_stale else self.own_share(number)
         member.x = kept * member.x + (1 - kept) * member.shared.theta
 

@@ -15,6 +15,12 @@ class Work(NamedTuple):
     steps: int = 0
     ticks: int = 0
 
+    def plus(self, other: Work) -> Work:
+        return Work(self.steps + other.steps, self.ticks + other.ticks)
+
+    def minus(self, other: Work) -> Work:
+        return Work(self.steps - other.steps, self.ticks - other.ticks)
+
 
 NO_WORK = Work()
 
@@ -73,7 +79,7 @@ class UsefulTime:
     def add(self, work: Work) -> None:
         """Add steps that have counted."""
         self._ticks += work.ticks
-        self._unsent = Work(self._unsent.steps + work.steps, self._unsent.ticks + work.ticks)
+        self._unsent = self._unsent.plus(work)
         self._has_latest_counted = True
 
     def keep(self, work: Work) -> None:
