@@ -374,24 +374,28 @@ FEDAVG_SAMPLING = Published(
 )
 
 _WORST_WORKER = worst_accuracy("worst worker's test accuracy, %", probes=2)
+_OTHER_IMAGES = "probably the images, if they are JPEG copies"
 
 RELAYSGD = Published(
     "RelaySGD, D-PSGD and quasi-global momentum train VGG-11 on CIFAR-10, with 16 workers whose classes differ",
     "Vogels et al. 2021, arXiv:2110.04175. The values are means of 3 seeds for α = 0.01. They are stored in the table "
-    "cifar10-rings of paper-figures/table_2_cifar_results.ipynb in epfml/relaysgd (e1e332b).",
+    "cifar10-rings of paper-figures/table_2_cifar_results.ipynb in epfml/relaysgd (e1e332b). The control is their "
+    "all-reduce at the learning rate 0.1, from that notebook at e0d9bb2a.",
     (
-        _output("relay_chain", _WORST_WORKER, "88.4", within=0.3),
+        _output("relay_chain", _WORST_WORKER, "88.4", within=0.3, cause=_OTHER_IMAGES),
         _output("dpsgd_ring", _WORST_WORKER, "53.9", within=7.4),
         _output("qg_ring", _WORST_WORKER, "63.3", within=8.1),
+        _output("control", _WORST_WORKER, "90.2", within=0.4, cause=_OTHER_IMAGES),
     ),
     (
-        "We have not run this experiment at full size.",
+        "We ran gossim 0.24.0 on JPEG copies of the images. The control, a single worker, fell as far short as RelaySGD. "
+        "So the copies probably explain both gaps, but no run on the original images confirms that.",
         "Each worker's test accuracy is averaged over epochs 196 and 200. The measure is the lowest of these averages.",
         "The ± is the largest known distance of one of the authors' seeds from their mean. We read the seeds from "
         "the marks in their table, which omits those below 60%. Three seeds can understate the spread.",
         "The random draws differ from the authors', including the partition of the data.",
     ),
-    slow="hours, and needs a GPU",
+    slow="about half an hour on a GPU",
 )
 
 _HOSPITALS = [site_accuracy(name) for name in ("Cleveland", "Hungary", "Switzerland", "VA")]

@@ -33,3 +33,9 @@ arms:
   qg_ring:
     algorithm: {name: qg_dsgdm, beta: 0.9, nesterov: true}
     optimizer: {learning_rate: 0.05}
+  control:   # one worker with all data and the batches of all sixteen, in place of the authors' all-reduce
+    algorithm: sgd
+    workers: 1
+    topology: complete
+    problem: {batch_size: 512, data: {partition: disjoint}}
+    optimizer: {learning_rate: 0.1, momentum: 0.9, nesterov: true}

@@ -110,6 +110,7 @@ DEMANDING = {
     "algorithm": {"algorithm": CHOCO},
     "custom algorithm": {"algorithm": {"name": Hoarding, "kept": 12}},
     "optimizer": {"algorithm": "gradient_tracking", "optimizer": {"name": "adam", "learning_rate": 0.001}},
+    "gradients in flight": {"algorithm": "gosgd_push", "workers": 8},
     "probes": {"algorithm": "allreduce", "probe": {"every_s": 9, "gradient_gap": True}},
 }
 

@@ -6,6 +6,7 @@ import gc
 import subprocess
 import sys
 
+import numpy as np
 import pytest
 import torch
 from torch import nn
@@ -185,7 +186,7 @@ OPTIMIZERS = {"sgd": {"weight_decay": 0.01}, "clipped adam": {"name": "adamw", "
 @pytest.mark.sample("stand-in-1-sgd")
 @pytest.mark.parametrize("optimizer", OPTIMIZERS)
 @pytest.mark.parametrize("workers", [1, 3])
-def test_a_group_changes_no_number(workers, optimizer, replays, pretend):
+def test_a_group_changes_at_most_the_rounding(workers, optimizer, replays, pretend, request):
     algorithm = {"name": "gosgd_push", "push_probability": 0.5} if workers > 1 else {"name": "sgd"}
     arms = {
         name: {"algorithm": algorithm, "optimizer": OPTIMIZERS[optimizer] | {"learning_rate": rate}}
@@ -197,7 +198,11 @@ def test_a_group_changes_no_number(workers, optimizer, replays, pretend):
     together = gossim.run(described(problem, workers=workers, arms=arms, repeats=2))
     assert groups == [(2, 2)]
     assert methods(together) == {"cuda_graphs"}
-    assert numbers(together) == numbers(alone)
+    assert numbers(gossim.run(described(problem, workers=workers, arms=arms, repeats=2))) == numbers(together)
+
+    # CUDA chooses its kernels by the number of rows. The mock has those of the CPU, which do not.
+    rounding = 0 if "stand-in" in request.node.name else 1e-6
+    assert np.frombuffer(numbers(together)) == pytest.approx(np.frombuffer(numbers(alone)), rel=rounding, abs=0)
 
 
 @pytest.mark.sample("stand-in-large")
