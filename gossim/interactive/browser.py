@@ -12,7 +12,8 @@ from ..base.process.gc_control import gc_paused
 from .engine import answer, to_json
 from .lessons import Lesson
 from .request import Request
-from .student_code import describe_error, load_algorithm
+from .student_code import load_algorithm
+from .student_mistakes import describe_error
 
 MAX_PRINTED = 10_000
 """The number of characters that the page shows of what an algorithm prints."""

@@ -10,7 +10,8 @@ from typing import Any, NamedTuple
 from .engine import answer
 from .lessons import Lesson, starter_code
 from .request import Request
-from .student_code import MODULE, load_algorithm
+from .student_code import load_algorithm
+from .student_mistakes import MODULE
 from .trace import Record
 
 OTHER_SEEDS = (1, 2, 3)

@@ -5,26 +5,14 @@ from __future__ import annotations
 import ast
 import inspect
 import linecache
-import re
 import sys
-import traceback
-from collections.abc import Iterator
 from types import ModuleType
 
-from pydantic import PydanticUserError, ValidationError
+from pydantic import BaseModel, PydanticUserError
 
 from ..algorithms import Algorithm
-from ..base.errors import InputError, RunError, error_line, error_summary, original_error
-from ..timing.nodes.checked_worker import KEYWORDS, suggest_public_name
-
-MODULE = "my_algorithm"
-FILE = f"{MODULE}.py"
-
-INTERNAL_NAMES = re.compile(rf"the algorithm '{MODULE}:\w+': |arms\.{MODULE}\.(algorithm\.)?")
-"""How errors refer to the algorithm and its arm. The student has written neither name."""
-
-Mistake = tuple[str, int | None]
-"""A sentence, and the line that it concerns."""
+from ..base.errors import InputError, closest
+from .student_mistakes import FILE, MODULE, Mistake, missing_yield, nodes, uncalled_method, unknown_name
 
 
 def load_algorithm(code: str) -> type[Algorithm]:
@@ -46,99 +34,34 @@ def load_algorithm(code: str) -> type[Algorithm]:
 
 def _mistake_in_class(algorithm: type[Algorithm]) -> Mistake | None:
     """Return what makes a class unusable. A scenario would reject it too, but without a line."""
-    lines = [node.lineno for node in _nodes() if isinstance(node, ast.ClassDef) and node.name == algorithm.__name__]
+    lines = [node.lineno for node in nodes() if isinstance(node, ast.ClassDef) and node.name == algorithm.__name__]
     class_line = max(lines, default=1)
     try:
         algorithm.model_rebuild()
-    except (PydanticUserError, NameError):
+    except NameError as error:  # since Python 3.14, the types of fields are looked up this late
+        return unknown_name(error.name or "", line=None)
+    except PydanticUserError:
         return "each field needs a plain type, such as `float`, `int` or `bool`", class_line
+
+    for field in nodes():
+        if not (isinstance(field, ast.AnnAssign) and field.value):
+            continue
+        if _is_class_of_settings(algorithm, ast.unparse(field.target)):
+            return f"a field needs an object, not its class: write `{ast.unparse(field.value)}()`", field.lineno
 
     worker = inspect.unwrap(algorithm.worker)
     if worker is Algorithm.worker:
-        return "the class needs a method `worker(self, w)`", class_line
+        methods = {node.name: node.lineno for node in nodes() if isinstance(node, ast.FunctionDef)}
+        return "the class needs a method `worker(self, w)`", methods.get(closest("worker", methods) or "", class_line)
     worker_line = worker.__code__.co_firstlineno
     if worker.__code__.co_argcount < 2:
         return "write `def worker(self, w)`", worker_line
     if not inspect.isgeneratorfunction(worker):
-        return _missing_yield() or ("`worker` must yield, as in `yield from w.compute_gradient()`", worker_line)
-    return None
+        return missing_yield() or ("`worker` must yield, as in `yield from w.compute_gradient()`", worker_line)
+    return uncalled_method([node.value for node in nodes() if isinstance(node, ast.Expr)])
 
 
-def describe_error(error: BaseException) -> dict[str, object]:
-    """Return the `message` of an error, and the `line` of the student's code that caused it, or None."""
-    message, line = _mistake_of(original_error(error))
-    return {"message": message, "line": line}
-
-
-def _mistake_of(error: BaseException) -> Mistake:
-    if isinstance(error, SyntaxError) and error.filename == FILE:
-        return f"{type(error).__name__}: {error.msg}", error.lineno
-    if isinstance(error, PydanticUserError) and (mistake := _missing_type(error)):
-        return mistake
-    if isinstance(error, ValidationError):
-        return error.errors()[0]["msg"], _line_of(error)
-    if isinstance(error, AttributeError) and type(error.obj).__module__.startswith("simpy."):
-        return _missing_yield() or ("this is an event: get its result with `yield`", _line_of(error))
-
-    suggest_public_name(error)
-    message = error_summary(error) if isinstance(error, InputError | RunError) else error_line(error)
-    message = INTERNAL_NAMES.sub("", message)
-    if isinstance(error, ModuleNotFoundError):
-        message += "; the engine in the browser has NumPy and networkx, but not PyTorch or SciPy"
-    if located := re.match(rf"{re.escape(FILE)}, line (\d+): (.*)", message, re.DOTALL):
-        return located[2], int(located[1])
-    return message, _line_of(error) or _line_of_field(error)
-
-
-def _line_of(error: BaseException) -> int | None:
-    """Return the innermost line of the student's code in the traceback of an error or of its causes."""
-    line = None
-    cause: BaseException | None = error
-    while cause is not None:
-        frames = [frame for frame in traceback.extract_tb(cause.__traceback__) if frame.filename == FILE]
-        line = frames[-1].lineno if frames else line
-        cause = cause.__cause__
-    return line
-
-
-def _line_of_field(error: BaseException) -> int | None:
-    """Return the line that declares the field whose value a scenario rejects."""
-    field = re.search(rf"arms\.{MODULE}\.algorithm\.(\w+)", str(error))
-    if field is None:
-        return None
-    declarations = (node for node in _nodes() if isinstance(node, ast.AnnAssign))
-    return next((node.lineno for node in declarations if ast.unparse(node.target) == field[1]), None)
-
-
-def _nodes() -> Iterator[ast.AST]:
-    """Yield the syntax nodes of the code that was loaded last."""
-    return ast.walk(ast.parse("".join(linecache.getlines(FILE))))
-
-
-def _missing_type(error: PydanticUserError) -> Mistake | None:
-    """Return the assignment in a class that Pydantic has rejected for its lack of a type."""
-    statements = [statement for node in _nodes() if isinstance(node, ast.ClassDef) for statement in node.body]
-    for statement in statements:
-        if not isinstance(statement, ast.Assign):
-            continue
-        name = ast.unparse(statement.targets[0])
-        if f"`{name} = " not in error.message and f"'{name}'" not in error.message:
-            continue
-
-        value = statement.value
-        kind = type(value.value).__name__ if isinstance(value, ast.Constant) and value.value is not None else "object"
-        return f"`{name}` needs a type: write `{name}: {kind} = {ast.unparse(value)}`", statement.lineno
-    return None
-
-
-def _missing_yield() -> Mistake | None:
-    """Return a statement that calls a waiting method of the worker, but does not yield it."""
-    for node in _nodes():
-        if not (isinstance(node, ast.Assign | ast.Expr) and isinstance(node.value, ast.Call)):
-            continue
-        method = ast.unparse(node.value.func).removeprefix("w.")
-        keyword = KEYWORDS.get(method)
-        is_deferred = any(argument.arg == "wait" for argument in node.value.keywords)
-        if keyword and not is_deferred:
-            return f"`w.{method}` waits for its result: write `{keyword}` before it", node.lineno
-    return None
+def _is_class_of_settings(algorithm: type[Algorithm], name: str) -> bool:
+    """Return whether the default of a field is a class such as `Mean`. Pydantic does not validate defaults."""
+    field = algorithm.model_fields.get(name)
+    return field is not None and isinstance(field.default, type) and issubclass(field.default, BaseModel)

@@ -388,8 +388,8 @@ RELAYSGD = Published(
         _output("control", _WORST_WORKER, "90.2", within=0.4, cause=_OTHER_IMAGES),
     ),
     (
-        "We ran gossim 0.24.0 on JPEG copies of the images. The control, a single worker, fell as far short as RelaySGD. "
-        "So the copies probably explain both gaps, but no run on the original images confirms that.",
+        "We ran gossim 0.24.0 on JPEG copies of the images. The control, a single worker, fell as far short as "
+        "RelaySGD. So the copies probably explain both gaps, but no run on the original images confirms that.",
         "Each worker's test accuracy is averaged over epochs 196 and 200. The measure is the lowest of these averages.",
         "The ± is the largest known distance of one of the authors' seeds from their mean. We read the seeds from "
         "the marks in their table, which omits those below 60%. Three seeds can understate the spread.",

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from ..base.errors import InputError, did_you_mean
 from .scenario import Scenario
@@ -10,26 +10,26 @@ from .unused import unused_settings
 from .vary import Variant, with_arms
 
 
-def with_chosen_arms(scenario: Scenario, asked: Iterable[str] | str, force: bool = False) -> Scenario:
+def with_chosen_arms(scenario: Scenario, asked: Iterable[str] | str, also: Collection[str] = ()) -> Scenario:
     """Return a scenario with only the arms that `chosen_arms` finds, and with all their variants.
 
-    Each arm keeps the defaults that it has among all arms, so that a run of all of them can reuse its tasks.
+    An arm stays too if `also` names it, or all its variants. Each arm keeps the defaults that it has among all arms,
+    so that a run of all of them can reuse its tasks.
 
     Raises:
-        InputError: If no arm is chosen, or if arms are left out of a run with `force`, which discards all stored work.
+        InputError: If no arm is chosen.
     """
     variants = scenario.variants
     origins = {name: variants[name].arm if variants else name for name in scenario.arms}
     chosen = chosen_arms([asked] if isinstance(asked, str) else asked, dict.fromkeys(origins.values()))
     if not chosen:
         raise InputError("arms: must name at least one arm")
+
+    incomplete = {origin for name, origin in origins.items() if name not in also}
+    chosen += [origin for origin in origins.values() if origin not in incomplete]
     kept = [name for name, origin in origins.items() if origin in chosen]
     if len(kept) == len(scenario.arms):
         return scenario
-    if force:
-        raise InputError(
-            "--force with --arms would also discard the results of the other arms; use a new --out instead"
-        )
 
     arms = [Variant(name, {}, name) for name in kept]
     some = with_arms(scenario, arms)

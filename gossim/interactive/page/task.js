@@ -3,6 +3,8 @@
 import {catalogue} from "./host.js"
 import {Replay} from "./replay.js"
 
+const PARTLY_COMPUTED = "The run has been computed only in part. Press “Compute more of it”."
+
 /**
  * Return what the student still has to do, or null if the run of `state` is the one that the answer describes.
  * `answer` is the engine's answer to that state. A longer run makes no difference, and usually another seed does not.
@@ -10,6 +12,7 @@ import {Replay} from "./replay.js"
 export function missingFrom(state, answer, lesson) {
   const question = lesson.questions[state.question]
   const arm = question.start?.arm ?? lesson.arms[0].name
+  if (lesson.subject === "race" && !answer.trace.is_complete) return answer.can_continue ? PARTLY_COMPUTED : null
   if (answer.arm !== arm) return `This question is about “${arm}”. Choose that algorithm.`
   if (question.one_seed && answer.seed !== lesson.seed) return `This question is about the seed ${lesson.seed}.`
   return (

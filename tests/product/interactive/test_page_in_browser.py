@@ -360,13 +360,25 @@ def test_a_missing_yield_or_type_gets_one_sentence_and_its_line(page: Page) -> N
     assert page.text(".pce-line.wrong").strip() == "push_probability = 1.0"
 
 
+SLIPS = {
+    ("float", "flaot"): "Line 5: 'flaot' is not defined; did you mean 'float'?",
+    ("weighted", "weigted"): "Line 4: did you mean 'weighted'?",
+    ("w.step(g)", "yield"): "Line 10: `yield` needs something to wait for",
+    ("w.alpha = ", "w.aplha = "): "Line 12: `w` has no attribute 'aplha'; did you mean 'alpha'?",
+    ("w.random_peer()", "w.random_peer"): "Line 13: `w.random_peer` is a method",
+}
+
+
 @pytest.mark.slow
 def test_an_error_marks_its_line_and_an_endless_loop_can_be_stopped(page: Page) -> None:
     page.open("lesson=push_sum&question=3")
     page.click("#question-3")
     page.run_code(STARTERS["gosgd_push"].replace("w.step(g)", "w.step(h)"))
-    assert page.text("#output").startswith("Line 10: NameError")
+    assert page.text("#output").startswith("Line 10: 'h' is not defined")
     assert page.text(".pce-line.wrong").strip() == "w.step(h)"
+    for (old, new), message in SLIPS.items():
+        page.run_code(STARTERS["gosgd_push"].replace(old, new, 1))
+        assert page.text("#output").startswith(message)
     page.page.fill("#code", STARTERS["gosgd_push"].replace("w.step(g)", "while True: pass"))
     page.page.click("#run-code")
     page.click("#stop")

@@ -92,3 +92,31 @@ def test_force_does_not_discard_the_other_arms(folder):
         gossim.run(SCENARIO, "out", arms=["gossip"], force=True)
     assert gossim_command("run", "s.yaml", "--arms", "gossip", "--force", "--out", "out", cwd=folder).returncode == 2
     assert table_bytes(Path("out")) == before
+
+
+def stored_arms():
+    return list(gossim.Results.open("out").scenario.arms)
+
+
+def test_a_directory_keeps_its_other_arms(computed):
+    succeed("run s.yaml --arms slow --out out --jobs 1")
+    tasks = len(computed)
+    succeed("run s.yaml --arms exact --out out --jobs 1")
+    assert stored_arms() == ["exact", "slow"]
+    assert len(computed) == 2 * tasks
+
+    gossim.run(SCENARIO, "fresh", arms=["exact", "slow"], quiet=True, jobs=1)
+    assert table_bytes(Path("out")) == table_bytes(Path("fresh"))
+
+
+@pytest.mark.parametrize("change", ["arms.slow.optimizer.learning_rate=0.2", "repeats=2"])
+def test_an_arm_that_would_need_computing_is_not_kept(change):
+    succeed("run s.yaml --arms slow --out out --jobs 1")
+    succeed(f"run s.yaml --arms exact --set {change} --out out --jobs 1")
+    assert stored_arms() == ["exact"]
+
+
+def test_force_is_accepted_if_it_discards_no_other_arm():
+    for _ in range(2):
+        succeed("run s.yaml --arms gossip --force --out out --jobs 1")
+        assert stored_arms() == ["gossip"]

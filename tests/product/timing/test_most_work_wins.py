@@ -90,3 +90,9 @@ def test_diloco_with_a_fresh_inner_optimizer_is_fedavg_with_one():
     assert not np.allclose(values(ALGORITHMS["diloco"]), fedavg)
     with pytest.raises(gossim.ScenarioError, match="reset_optimizer"):
         values(ALGORITHMS["diloco"] | {"reset_optimizer": True, "fragments": 2})
+
+
+def test_the_work_of_an_earlier_phase_stays_in_the_goodput():
+    phases = [{"algorithm": "allreduce", "until": {"steps": 20}}, {"algorithm": {"name": "local_sgd", "period": 2}}]
+    results = run({"name": "phases", "phases": phases}, [], metric="goodput", heartbeat_timeout_s=None)
+    assert results.probes.goodput.iloc[-1] == pytest.approx(1, abs=0.01)

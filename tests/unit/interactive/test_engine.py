@@ -30,6 +30,7 @@ from support.playground import (
     states,
     traced,
 )
+from support.slips import slips_of
 
 pytestmark = pytest.mark.system
 
@@ -149,14 +150,14 @@ def test_a_note_names_a_setting_that_the_code_cannot_take() -> None:
     ("old", "new", "line", "message"),
     [
         ("w.step(g)", "w.step(g", 10, "SyntaxError"),
-        ("w.step(g)", "w.step(h)", 10, "NameError: name 'h'"),
+        ("w.step(g)", "w.step(h)", 10, "'h' is not defined"),
         ("w.random_peer()", "99", 14, "the peer must be an index"),
         (", alpha=w.alpha", "", 16, "TypeError"),
         ("weighted = True", "raise SystemExit", 4, "SystemExit"),
         ("gossim.Algorithm", "", None, "must define a subclass"),
         ("yield from", "yield", 9, "write `yield from w.compute_gradient()`"),
         ("yield from w.compute_gradient()", "0", 7, "`worker` must yield"),
-        ("def worker", "def work", 3, "needs a method `worker(self, w)`"),
+        ("def worker", "def work", 7, "needs a method `worker(self, w)`"),
         ("(self, w)", "(w)", 7, "write `def worker(self, w)`"),
         ("w.step(g)", "reply = w.pull(w.random_peer())\n            reply.alpha", 10, "write `yield` before it"),
         ("w.step(g)", "w.x = w.gossip(w.x, wait=False)", 10, "get its result with `yield from`"),
@@ -164,6 +165,15 @@ def test_a_note_names_a_setting_that_the_code_cannot_take() -> None:
         ("w.step(g)", "w.stepp(g)", 10, "`w` has no attribute 'stepp'; did you mean 'step'?"),
         ("w.step(g)", "self.count = 1", 10, "keep their state in local variables"),
         ("weighted = True", "name = 'mine'", 4, "write `name: str = 'mine'`"),
+        ("weighted = True", "weigted = True", 4, "did you mean 'weighted'?"),
+        ("float", "flaot", 5, "did you mean 'float'?"),
+        ("w.x +=", "w.X =", 18, "did you mean 'x'?"),
+        ("w.step(g)", "w.momentum = g", 10, "Keep your own state in local variables"),
+        ("w.step(g)", "yield", 10, "`yield` needs something to wait for"),
+        ("w.step(g)", "yield g", 10, "delete `yield`"),
+        ("g = yield from w.compute_gradient()", "w.step(w.compute_gradient())", 9, "write `yield from` before it"),
+        ("w.random_peer()", "w.random_peer", 13, "write `w.random_peer()`"),
+        ("import gossim", "import scipy.none", 1, "but not PyTorch or SciPy"),
         ("weighted = True", "period: int", 4, "period: is required"),
         ("weighted = True", "period: type('Odd', (), {})", 3, "needs a plain type"),
     ],
@@ -173,6 +183,32 @@ def test_an_error_names_the_line_of_the_code(old: str, new: str, line: int | Non
     assert message in error["message"]
     assert error["line"] == line
     assert not re.search("my_algorithm|Checked|[Pp]ydantic|validation error", error["message"])
+
+
+RUNS_OF_STARTERS = {
+    "gosgd_push": ("push_sum", {"arm": "push_sum", "values": SHORT}),
+    "gosgd_pull": ("push_sum", {"arm": "pull", "values": SHORT}),
+    "dpsgd": ("rounds", {"arm": "rounds", "values": SHORT}),
+    "allreduce": ("straggler", {"arm": "allreduce", "values": {"duration": "15"}}),
+}
+
+
+@pytest.mark.parametrize("starter", RUNS_OF_STARTERS)
+def test_every_slip_of_one_token_gets_its_line_or_changes_nothing(starter: str) -> None:
+    """A misspelt definition fails where its name is used. The message then gives the definition's line."""
+    lesson, request = RUNS_OF_STARTERS[starter]
+    intact = traced(lesson, STARTERS[starter], **request)
+    slips = list(slips_of(STARTERS[starter]))
+    assert len(slips) > 30
+
+    for slip in slips:
+        answer = asked(lesson, slip.code, **request)
+        if "error" not in answer:
+            assert answer["trace"]["probes"] == intact["probes"], slip.text
+            continue
+        message = answer["error"]["message"]
+        assert answer["error"]["line"] == slip.line or f"from line {slip.line}?" in message, (slip.text, message)
+        assert not re.search(r"my_algorithm|Checked|[Pp]ydantic|\.py| at 0x|TypeError", message), (slip.text, message)
 
 
 def test_a_loop_in_which_no_time_passes_ends(monkeypatch: pytest.MonkeyPatch) -> None:
