@@ -5,14 +5,20 @@ They apply to every algorithm alike. A run checks them at each call, and validat
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, Literal
 
+from ..base.errors import InputError, RunError
 from ..cluster.byzantine import most_faulty
+from ..optimizers import OptimizerSettings
+from ..optimizers.base import common_factor
 from ..optimizers.schedules import Scheduler
 from ..timing.inspection.capabilities import is_strict
 from ..timing.nodes.group import BACKWARD_SHARE
 from ..timing.settings import Settings
+from ..timing.settings.work_limit import work_limits
 from ..timing.state.calls import Call
 from ._compression import Compression, LowRank
 from ._group_rules import all_mean_rules, group_rules
@@ -123,18 +129,34 @@ def _invite_rules(options: Options, algorithm: Declarations, settings: Settings)
 # Schedules.
 
 
+COMPARED_STEPS = 100
+
+
 def _past_factor_rules(options: Options, algorithm: Declarations, settings: Settings) -> Iterator[Objection]:
     optimizer = settings.optimizer
     if optimizer is None:
         return
     for number, group in enumerate(optimizer.groups):
         schedule = group.schedule
-        if isinstance(schedule, Scheduler):  # only the run shows whether it treats its groups alike
+        if schedule is None or schedule == optimizer.schedule:
             continue
-        if schedule is not None and schedule != optimizer.schedule:
-            rule = f"'{algorithm.name}' scales its momentum by one learning rate, so all groups need optimizer.schedule"
-            path = ("optimizer", "groups", number, "schedule")
+        rule = f"'{algorithm.name}' scales its momentum by one learning rate, so all groups need optimizer.schedule"
+        path = ("optimizer", "groups", number, "schedule")
+        if not isinstance(schedule, Scheduler):
             yield Objection(f"{rule}; remove this key", "reject", path, schedule.name)
+        elif _differs_within_run(schedule, optimizer, settings):
+            advice = "give the scheduler no absolute floor such as `eta_min`, and no function for each group"
+            yield Objection(f"{rule}; {advice}", "reject", path, schedule.name)
+
+
+def _differs_within_run(schedule: Scheduler, optimizer: OptimizerSettings, settings: Settings) -> bool:
+    """Compare a group's schedule with the optimizer's at some steps. Without a limit on work, only the run can tell."""
+    steps = min(work_limits(settings).values(), default=0) // settings.workers
+    with suppress(InputError, RunError):  # the run reports a scheduler that fails
+        for step in range(0, steps, max(1, steps // COMPARED_STEPS)):
+            if math.isnan(common_factor([schedule.at(step, 0), optimizer.schedule.at(step, 0)])):
+                return True
+    return False
 
 
 # Noise and faulty workers, which are defined only for whole vectors.

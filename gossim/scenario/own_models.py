@@ -17,7 +17,7 @@ def has_given_shares(arm: Settings) -> bool:
 
 
 def trains_alone(arm: Arm) -> bool:
-    """Return whether several workers train on different data and never communicate, so that nobody holds their mean."""
+    """Return whether several workers train on different data and never communicate. No worker holds their mean."""
     return arm.algorithm.family == "alone" and arm.workers > 1 and not arm.is_iid
 
 

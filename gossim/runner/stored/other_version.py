@@ -31,7 +31,7 @@ def former_defaults(path: Path, layout: Layout) -> list[str]:
     points = [file.parent for file in sorted(path.glob(f"points/**/{SCENARIO}"))]
     folders = folders_with_scenario(path) or points
     for folder in folders[:1]:
-        with suppress(InputError):  # a damaged run is set aside all the same
+        with suppress(InputError):  # a damaged run is set aside anyway
             return changed_defaults(RunDirectory(folder).scenario(), other_version(path, layout))
     return []
 

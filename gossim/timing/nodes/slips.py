@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import inspect
-from functools import cache, partial
+from functools import partial
 from types import FrameType
 from typing import Any, NoReturn, TypeVar, cast
 
 import simpy
 
 from ...base.errors import AlgorithmError, closest, is_engine, place_of
+from ...base.process.call_cache import cached_for_class
 from ..inspection.code import accesses, code_objects, functions_of, instructions_of
 from .pending import PendingAverage, PendingGradient
 from .worker import Worker
@@ -30,7 +31,7 @@ def without_new_attributes(kind: type[AnyWorker], algorithm: type) -> type[AnyWo
     return cast(type[AnyWorker], type(kind.__name__, (kind,), guards))
 
 
-@cache
+@cached_for_class
 def _attributes(kind: type) -> frozenset[str]:
     """Return the attributes that a class has or declares, and those that its methods assign."""
     names = set(dir(kind))

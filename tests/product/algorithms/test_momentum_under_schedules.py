@@ -118,9 +118,12 @@ def test_a_group_with_its_own_schedule_is_rejected_before_the_run(name):
 
 
 @pytest.mark.system
-def test_a_scheduler_whose_groups_differ_stops_the_run():
+def test_a_scheduler_whose_groups_differ_is_rejected_or_stops_a_run_of_unknown_length():
     model = torch.nn.Sequential(torch.nn.Flatten(), torch.nn.Linear(64, 10)).double()
     sgd = SGD([{"params": [tensor]} for tensor in model.parameters()], lr=0.05)
     scheduler = lr_scheduler.LambdaLR(sgd, [lambda step: 1, lambda step: 0.9**step])
+    sections = {"algorithm": ALGORITHMS["qg_dsgdm"], "problem": on_digits(model), "optimizer": (sgd, scheduler, "step")}
+    with pytest.raises(gossim.ScenarioError, match="no function for each group"):
+        scenario(**sections, until={"steps": 10})
     with pytest.raises(gossim.RunError, match="give all groups the same schedule"):
-        values_of(ALGORITHMS["qg_dsgdm"], problem=on_digits(model), optimizer=(sgd, scheduler, "step"))
+        gossim.run(scenario(**sections, until={"time_s": 2}))

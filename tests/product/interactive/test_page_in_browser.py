@@ -361,10 +361,10 @@ def test_a_missing_yield_or_type_gets_one_sentence_and_its_line(page: Page) -> N
 
 
 SLIPS = {
-    ("float", "flaot"): "Line 5: 'flaot' is not defined; did you mean 'float'?",
+    ("float", "flaot"): "Line 5: 'flaot' is not defined; did you mean 'float'?",  # codespell:ignore
     ("weighted", "weigted"): "Line 4: did you mean 'weighted'?",
     ("w.step(g)", "yield"): "Line 10: `yield` needs something to wait for",
-    ("w.alpha = ", "w.aplha = "): "Line 12: `w` has no attribute 'aplha'; did you mean 'alpha'?",
+    ("w.alpha = ", "w.aplha = "): "Line 12: `w` has no attribute 'aplha'; did you mean 'alpha'?",  # codespell:ignore
     ("w.random_peer()", "w.random_peer"): "Line 13: `w.random_peer` is a method",
 }
 

@@ -166,7 +166,7 @@ def test_a_note_names_a_setting_that_the_code_cannot_take() -> None:
         ("w.step(g)", "self.count = 1", 10, "keep their state in local variables"),
         ("weighted = True", "name = 'mine'", 4, "write `name: str = 'mine'`"),
         ("weighted = True", "weigted = True", 4, "did you mean 'weighted'?"),
-        ("float", "flaot", 5, "did you mean 'float'?"),
+        ("float", "flaot", 5, "did you mean 'float'?"),  # codespell:ignore
         ("w.x +=", "w.X =", 18, "did you mean 'x'?"),
         ("w.step(g)", "w.momentum = g", 10, "Keep your own state in local variables"),
         ("w.step(g)", "yield", 10, "`yield` needs something to wait for"),
