@@ -240,7 +240,10 @@ def _read_cached(spec: DataSpec, version: object) -> Dataset:
 
 
 def _read(spec: DataSpec) -> Dataset:
-    data = spec.hold_out(spec.load())
+    data = spec.load()
+    if getattr(spec.partition, "sizes", None) != tuple(site.train_samples for site in data.sites):
+        data = replace(data, sites=())  # under another partition, no worker is a site
+    data = spec.hold_out(data)
     for array in (data.train_x, data.train_y, data.test_x, data.test_y, *(data.validation or ())):
         seen(array).flags.writeable = False
 

@@ -186,3 +186,44 @@ def test_a_costly_model_gets_five_probes_unless_there_is_a_target():
 def test_the_probes_spread_over_the_whole_run_of_sampled_clients():
     scenario = costly(arms=[{"name": "local_sgd", "period": 4, "clients_per_round": 2}])
     assert gossim.run(scenario, gradients=False, quiet=True).probes["time_s"].tolist() == [0, 40, 80, 120, 160, 200]
+
+
+@pytest.mark.system
+def test_the_settings_and_modules_that_a_hook_of_a_script_names_are_copied(tmp_path):
+    script = """
+import torch
+from torch import nn
+
+import gossim
+
+torch.manual_seed(0)
+x = torch.randn(8, 4)
+y = (x[:, 0] > 0).long()
+adapters = {"one": nn.Linear(4, 2)}
+scale = 2.0
+
+
+def adapt(layer, inputs, output):
+    return output + scale * adapters["one"](inputs[0])
+
+
+model = nn.Sequential(nn.Linear(4, 2))
+model[0].adapters = nn.ModuleDict(adapters)
+model[0].register_forward_hook(adapt)
+problem = {"model": model, "data": ((x, y), (x, y)), "batch_size": "all"}
+sections = {"workers": 1, "until": {"steps": 8}, "problem": problem, "optimizer": {"learning_rate": 0.5}}
+scenario = gossim.load(sections | {"arms": ["sgd"]})
+
+optimizer = torch.optim.SGD(model.parameters(), 0.5)
+for _ in range(8):
+    optimizer.zero_grad()
+    nn.functional.cross_entropy(model(x), y).backward()
+    optimizer.step()
+expected = nn.functional.cross_entropy(model(x), y).item()
+
+scale = 0.0
+assert abs(gossim.run(scenario, quiet=True, jobs=1).probes["test_loss"].iloc[-1] - expected) < 1e-6
+"""
+    (tmp_path / "script.py").write_text(script, "utf-8")
+    done = ran([sys.executable, "script.py"], tmp_path, {**ENVIRONMENT, "PYTHONPATH": str(ROOT)})
+    assert done.returncode == 0, done.stderr

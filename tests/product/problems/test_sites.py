@@ -178,6 +178,7 @@ def test_the_controls_judge_training_alone_by_the_own_models(target, folder):
 def test_a_run_of_0_24_shows_only_models_that_were_held():
     results = gossim.Results.open(unpacked("0.24") / "sites")
     assert "alone – – –" in screen(results)
+    assert results.metric is None  # its own models were tested on all sites, so they do not decide
     for arm in ("together", "server"):
         losses = results.sites.query("arm == @arm and time_s > 0")["test_loss"]
         assert re.search(f"{arm} " + " ".join(f"(! )?{loss:.3g}" for loss in losses), screen(results))
@@ -188,3 +189,9 @@ def test_the_figure_has_the_gains_with_the_smallest_site_first():
     gains = np.subtract(losses_of("alone"), losses_of("ring"))
     assert [label.get_text().split()[0] for label in below.get_xticklabels()] == ["village", "south", "island", "north"]
     assert axes.lines[0].get_ydata() == pytest.approx(gains[[2, 1, 3, 0]])
+
+
+@pytest.mark.parametrize("workers", [2, 4, 5])
+def test_another_partition_ends_the_sites(workers):
+    results = run(described({"ddp": "allreduce"}, data={"name": sites, "partition": "disjoint"}, workers=workers))
+    assert results.sites.empty

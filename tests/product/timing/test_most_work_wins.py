@@ -96,3 +96,14 @@ def test_the_work_of_an_earlier_phase_stays_in_the_goodput():
     phases = [{"algorithm": "allreduce", "until": {"steps": 20}}, {"algorithm": {"name": "local_sgd", "period": 2}}]
     results = run({"name": "phases", "phases": phases}, [], metric="goodput", heartbeat_timeout_s=None)
     assert results.probes.goodput.iloc[-1] == pytest.approx(1, abs=0.01)
+
+
+def test_a_round_that_outlasts_its_timeout_says_so():
+    """Worker 0 misses two means. Worker 1 then stalls, with the only model that holds them."""
+    stalls = [
+        {"name": "temporary", "workers": [0], "factor": 8, "from_s": 0, "until_s": 8},
+        {"name": "temporary", "workers": [1], "factor": 100, "from_s": 7, "until_s": 100},
+    ]
+    sections = {"compute": {"time_s": 1, "stragglers": stalls}, "heartbeat_timeout_s": None}
+    results = run({"name": "local_sgd", "period": 3, "timeout_s": 0.3}, [], **sections)
+    assert "outlasted its timeout" in str(results.manifest["runs"][0])
