@@ -39,7 +39,6 @@ export class Graph {
     this.decimals = decimalsOf(replay)
     this.faults = new Map(trace.faulty.map(node => [node, faultOf(node, trace.messages)]))
     this.links = replay.links.map(link => this.#link(link, onClick))
-    for (const element of this.links.slice(trace.links.length)) element.classList.add("only-cut")
     this.nodes = trace.start.map((_, node) => this.#node(node, onClick))
     this.dots = svg("g")
     rebuild(
@@ -61,6 +60,8 @@ export class Graph {
     this.replay.links.forEach((link, index) => {
       const isCut = cut.has(link.join())
       const element = this.links[index]
+      const isPresent = index < this.replay.trace.links.length && this.replay.hasLinkAt(link, position.time)
+      element.classList.toggle("only-cut", !isPresent)
       element.classList.toggle("cut", isCut)
       element.classList.toggle("used", used.includes(link.join()))
       if (element.hasAttribute("role")) set(element, {"aria-pressed": isCut})
@@ -226,12 +227,12 @@ export class Graph {
   /** During an all-reduce that no cut holds up, a dot glides from each worker to each of its receivers. */
   #collectiveDots({time, count}) {
     const {replay} = this
-    const {collective_pairs, step_s, workers} = replay.trace
+    const {step_s, workers} = replay.trace
     if (replay.obstaclesAt(time).links.length) return []
 
     const dots = []
-    for (const [sender, receiver] of collective_pairs) {
-      if (sender >= workers || (receiver < workers && replay.activityOf(receiver, time)?.kind === "down")) continue
+    for (const [sender, receiver] of replay.collectivePairsAt(time)) {
+      if (sender >= workers) continue
       const sending = replay.activities[sender].findLast(({kind, from}) => kind === "sending" && from <= time)
       if (!sending) continue
       const progress = (time - sending.from) / Math.max(sending.until - sending.from, GLIDE_STEPS * step_s)

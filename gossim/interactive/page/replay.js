@@ -21,6 +21,12 @@ export function countUpTo(items, limit, key = item => item) {
   return low
 }
 
+function ringOf({collective_pairs: pairs, workers}) {
+  const successors = new Map(pairs)
+  const isRing = pairs.length === workers && pairs.every(([sender, receiver]) => receiver === (sender + 1) % workers)
+  return isRing ? successors : null
+}
+
 export class Replay {
   constructor(trace) {
     this.trace = trace
@@ -33,6 +39,8 @@ export class Replay {
     for (const [worker, kind, from, until] of trace.activities) this.activities[worker].push({kind, from, until})
     /** The links of the graph, and then the other pairs that are cut at some time. */
     this.links = [...new Map([...trace.links, ...trace.cuts.map(cut => cut.link)].map(link => [link.join(), link])).values()]
+    /** The successor of each worker, if its all-reduce runs on a ring, and otherwise null. */
+    this.ring = ringOf(trace)
     const starts = trace.start.map(state => state.x[0])
     const ends = [...trace.start.map(state => state.x), trace.optimum ?? [], ...(trace.own_optima ?? [])]
     this.startsApart = trace.dim === 1 && Math.min(...starts) < Math.max(...starts)
@@ -86,6 +94,27 @@ export class Replay {
   /** The links that are cut at a time. */
   cutAt(time) {
     return this.trace.cuts.filter(cut => isDuring(cut, time)).map(cut => cut.link)
+  }
+
+  /** The senders and receivers of an all-reduce at a time. A ring bypasses the workers that are down. */
+  collectivePairsAt(time) {
+    const {collective_pairs: pairs, workers} = this.trace
+    const isUp = node => node >= workers || this.activityOf(node, time)?.kind !== "down"
+    if (!this.ring) return pairs.filter(([, receiver]) => isUp(receiver))
+
+    const present = []
+    for (let [sender, receiver] of pairs.filter(([sender]) => isUp(sender))) {
+      while (!isUp(receiver)) receiver = this.ring.get(receiver)
+      if (receiver !== sender) present.push([sender, receiver])
+    }
+    return present
+  }
+
+  /** Whether a link is part of the graph at a time. One that a ring has used as a bypass is so only meanwhile. */
+  hasLinkAt(link, time) {
+    if (!this.ring || this.messages.length) return true
+    const pairs = [...this.trace.collective_pairs, ...this.collectivePairsAt(time)]
+    return pairs.some(pair => pair.includes(link[0]) && pair.includes(link[1]))
   }
 
   /** The stopped `workers` and the cut `links` for which all workers of an all-reduce wait at a time. */

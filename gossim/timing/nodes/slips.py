@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import inspect
 from functools import partial
 from types import FrameType
@@ -18,17 +19,30 @@ from .worker import Worker
 AnyWorker = TypeVar("AnyWorker", bound=Worker)
 
 
-def without_new_attributes(kind: type[AnyWorker], algorithm: type) -> type[AnyWorker]:
-    """Return a class of workers on which the algorithm cannot create an attribute, such as a misspelt `w.alpha`.
+ASSIGNABLE = "x", "alpha", "round", "output", "version", "request"
+"""The attributes of a worker to which an algorithm may assign."""
 
-    `__setattr__` would slow down every event. So the class guards only the unknown names that the code assigns.
+SIMILAR = 0.8
+"""The ratio of `difflib` from which a name counts as a misspelling."""
+
+
+def without_misspellings(kind: type[AnyWorker], algorithm: type) -> type[AnyWorker]:
+    """Return a class of workers that rejects an assignment to a misspelt attribute, which would create a new one.
+
+    `__setattr__` would slow down every event. So the class guards only such names as the code assigns to some object.
     """
     assigned = {access.name for access in accesses(algorithm) if access.is_store}
-    unknown = assigned - _attributes(kind)
-    if not unknown:
+    misspelt = [name for name in assigned - _attributes(kind) if _meant(name)]
+    if not misspelt:
         return kind
-    guards = {name: property(partial(_missing, name), partial(_reject_assignment, name)) for name in unknown}
+    guards = {name: property(partial(_missing, name), partial(_reject_assignment, name)) for name in misspelt}
     return cast(type[AnyWorker], type(kind.__name__, (kind,), guards))
+
+
+def _meant(name: str) -> str | None:
+    """Return the assignable attribute that has the same letters as this name, or nearly its spelling."""
+    reordered = [other for other in ASSIGNABLE if sorted(other) == sorted(name.lower())]
+    return next(iter(reordered or difflib.get_close_matches(name, ASSIGNABLE, 1, SIMILAR)), None)
 
 
 @cached_for_class
@@ -48,9 +62,7 @@ def _missing(name: str, worker: Worker) -> NoReturn:
 
 
 def _reject_assignment(name: str, worker: Worker, value: object) -> NoReturn:
-    hint = _hint(name) or "."
-    advice = "Keep your own state in local variables, or in `w.state(…)`"
-    raise AlgorithmError(f"`w` has no attribute '{name}'{hint} {advice}")
+    raise AlgorithmError(f"`w` has no attribute '{name}'; did you mean '{_meant(name)}'?")
 
 
 def _hint(name: str) -> str:

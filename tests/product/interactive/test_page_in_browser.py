@@ -490,6 +490,15 @@ def test_a_race_with_an_incomplete_lane_names_no_winner(browser: Any, monkeypatc
         assert opened.text("#lane-gossip .result").startswith("computed only up to")
 
 
+@pytest.mark.slow
+def test_a_ring_bypasses_a_worker_only_while_it_is_down(browser: Any) -> None:
+    with closing(gossim.lab()) as lab, closing(Page(browser, lab.url)) as opened:
+        opened.open("lesson=straggler&backup=1&click=stop_3_5_12&t=9&everything=1")
+        assert opened.page.locator("#link-2-4:not(.only-cut)").count() == 1
+        opened.page.locator("#cursor").fill("20")
+        assert opened.page.locator("#link-2-4.only-cut").count() == 1
+
+
 def test_a_cut_changes_nothing_before_its_click(browser: Any) -> None:
     def values_at(time_s: int) -> list[str]:
         opened.page.locator("#cursor").fill(str(time_s))

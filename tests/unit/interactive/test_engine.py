@@ -168,7 +168,7 @@ def test_a_note_names_a_setting_that_the_code_cannot_take() -> None:
         ("weighted = True", "weigted = True", 4, "did you mean 'weighted'?"),
         ("float", "flaot", 5, "did you mean 'float'?"),  # codespell:ignore
         ("w.x +=", "w.X =", 18, "did you mean 'x'?"),
-        ("w.step(g)", "w.momentum = g", 10, "Keep your own state in local variables"),
+        ("w.step(g)", "w.rond = 1", 10, "did you mean 'round'?"),
         ("w.step(g)", "yield", 10, "`yield` needs something to wait for"),
         ("w.step(g)", "yield g", 10, "delete `yield`"),
         ("g = yield from w.compute_gradient()", "w.step(w.compute_gradient())", 9, "write `yield from` before it"),
