@@ -119,7 +119,8 @@ def _replace_algorithm(data: ScenarioDict, custom: type[Algorithm]) -> list[str]
     written = data["algorithm"]
     kept = {key: value for key, value in written.items() if key in custom.model_fields}
     data["algorithm"] = kept | {"name": f"{custom.__module__}:{custom.__name__}"}
-    return [f"The code has no field {key}, so it runs without this setting." for key in written if key not in kept]
+    missing = [key for key in written if key not in kept and key != "order"]  # the order is that of the code's lines
+    return [f"The code has no field {key}, so it runs without this setting." for key in missing]
 
 
 def _apply_control(data: ScenarioDict, control: Control, value: str) -> None:

@@ -27,7 +27,7 @@ TABLES = {name: columns for name, columns in ALL_TABLES.items() if name not in O
 USUAL_FIGURES = set(FIGURES) - {
     *("gradient_gap", "metrics", "loss_by_cost", "own_models", "class_counts", "running_average"),
     *("mean_error", "pairwise_distances", "eigenmodes", "contraction", "values", "measures", "logs"),
-    *("shares", "sweep", "trends"),
+    *("shares", "sites", "sweep", "trends"),
 }
 """The figures of a run that was asked for no more. The run itself draws all but `worker_distances`."""
 

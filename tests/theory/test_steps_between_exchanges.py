@@ -81,7 +81,7 @@ def test_steps_and_then_an_average(name, eta):
         x = matrix(r) @ loop.descend(x)
 
 
-@pytest.mark.parametrize(("name", "parameters"), [("dpsgd", {}), ("hop", {"backup": 0})])
+@pytest.mark.parametrize(("name", "parameters"), [("dpsgd", {"order": "combine_then_adapt"}), ("hop", {"backup": 0})])
 def test_an_average_during_the_last_step(name, parameters, eta):
     loop = Loop(eta, name, **parameters)
     x = loop.start
@@ -91,7 +91,7 @@ def test_an_average_during_the_last_step(name, parameters, eta):
 
 
 def test_gradient_tracking_with_local_updates(eta):
-    loop = Loop(eta, "gradient_tracking")
+    loop = Loop(eta, "gradient_tracking", order="combine_then_adapt")
     x = loop.start
     y = g = loop.gradients(x)
     for k, matrix in enumerate([EYE, EYE, W] * ROUNDS):

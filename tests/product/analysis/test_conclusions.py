@@ -90,7 +90,8 @@ def test_the_distances_of_all_arms_have_one_colour_scale():
 
 def test_many_variants_get_one_panel_per_arm_and_one_legend_entry_per_value():
     rates = [0.1, 0.2, 0.3, 0.4]
-    arms = {"push": PUSH, "dpsgd": "dpsgd", "allreduce": "allreduce", "alone": {"algorithm": "sgd", "workers": 1}}
+    ring = {"algorithm": "dpsgd", "topology": {"name": "ring", "mixing": "lazy"}}
+    arms = {"push": PUSH, "dpsgd": ring, "allreduce": "allreduce", "alone": {"algorithm": "sgd", "workers": 1}}
     results = run({"arms": arms}, vary={"optimizer.learning_rate": rates})
     values = [f"learning_rate={rate}" for rate in rates]
     expected = {

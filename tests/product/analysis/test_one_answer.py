@@ -128,7 +128,8 @@ def test_a_worker_with_a_slow_link_is_neglected_but_not_slow():
 @pytest.mark.parametrize("prune", [False, True])
 def test_tuning_warns_of_an_explosion_after_the_target(prune):
     sections = {"until": {"target": True, "time_s": 6}, "compute": {"time_s": 0.1}, "probe": {"every_s": 0.1}}
-    scenario = QUADRATIC | sections | {"topology": "ring", "arms": ["dpsgd"]}
+    unstable = {"name": "dpsgd", "order": "combine_then_adapt"}  # the other order tolerates the rate 0.1
+    scenario = QUADRATIC | sections | {"topology": "ring", "arms": [unstable]}
     for rates, explodes in (([0.01, 0.1], True), ([0.01, 0.05], False)):
         tuned = gossim.tune(scenario, {RATE: rates}, seeds=1, prune=prune, quiet=True)
         assert tuned.results.has_stopped_tasks

@@ -78,6 +78,8 @@ def test_the_distance_falls_with_the_connectivity():
 def test_the_distance_grows_with_non_iid_data(algorithm):
     shards = {"data": {"name": "digits", "partition": {"name": "shards", "per_worker": 2}}}
     arms = {"iid": {"algorithm": algorithm}, "shards": {"algorithm": algorithm, "problem": shards}}
+    if algorithm == "dpsgd":  # on the complete graph, each of its steps ends in consensus
+        arms = {name: arm | {"topology": "ring"} for name, arm in arms.items()}
     assert (np.diff(distances(run(arms))) > 0).all()
 
 

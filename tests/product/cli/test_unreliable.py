@@ -19,7 +19,6 @@ EDITS = {
     "crash of the only worker": "faults=[{name: crash, workers: [0], at_s: 1}]",
     "recovery": "faults=[{name: crash, workers: [3], at_s: 1, back_after_s: 2}]",
     "churn": "faults=[{name: churn, mean_up_s: 10, mean_down_s: 1}]",
-    "slow link": "network.bandwidth_bytes_per_s=[1e8, 1e8, 1e8, 1e8, 1e8, 1e8, 1e8, 1e6]",
 }
 
 

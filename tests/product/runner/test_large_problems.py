@@ -39,7 +39,7 @@ def probes_of(scenario):
 
 @pytest.mark.parametrize(
     ("steps", "target", "expected"),
-    [(1000, None, 18), (100, None, 10), (2000, {"test_loss": 0.5}, 72), (10**5, None, 128)],
+    [(1000, None, 12), (100, None, 5), (2000, {"test_loss": 0.5}, 72), (10**5, None, 128)],
 )
 def test_a_run_has_as_many_probes_as_its_training_outweighs(large, steps, target, expected):
     """A step of all workers trains on 32 samples, and a probe scores 1,700."""
@@ -52,7 +52,7 @@ def test_waiting_adds_probes_only_by_its_logarithm(large, caplog):
     times_s = gossim.run(large.override({"compute.stragglers": [late]})).probes.query("arm == 'sync'")["time_s"]
     assert times_s.max() > 300
     assert len(times_s) <= 10 + 5 * np.log2(times_s.max() / 6) + 2
-    assert "probe.every_s = 0.6: the default for all arms" in caplog.text
+    assert "probe.every_s = 1.2: the default for all arms" in caplog.text
     assert "problem.evaluate.train_samples = 1200" in caplog.text
 
 
@@ -81,7 +81,7 @@ def test_an_arm_with_few_samples_scores_all_of_them(large):
 
 
 def test_the_last_probe_and_the_parameters_are_those_of_the_whole_table(large):
-    large = large.override({"until.steps": 200})  # over half an epoch
+    large = large.override({"until.steps": 2000})  # over five epochs
     default, whole = (gossim.run(large.override(changes)) for changes in ({}, {"probe.every_s": 5}))
     at_the_end = (
         each.probes.drop(columns="mean_consensus_distance").groupby("arm").last() for each in (default, whole)

@@ -80,7 +80,8 @@ def test_models_have_the_losses_of_the_last_probe(stored, arm):
         model = results.model(arm, seed)
         assert type(model) is Net
         assert loss_of(model) == pytest.approx(last(results.probes, arm, seed)["test_loss"].item(), rel=1e-12)
-    local = [loss_of(results.model(arm, worker=worker)) for worker in range(3)]
+    holders = [None] * 3 if "server" in arm else range(3)  # the own model of a server's worker is the server's
+    local = [loss_of(results.model(arm, worker=worker)) for worker in holders]
     assert local == pytest.approx(last(results.own_models, arm)["test_loss"].tolist(), rel=1e-12)
 
 

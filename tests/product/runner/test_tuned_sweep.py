@@ -225,8 +225,8 @@ def test_a_chosen_metric_gives_its_final_mean_and_its_curves(study):
     for axes, point, column in zip(figure.axes, tuned.points, tuned.table("test_loss").T.to_numpy(), strict=True):
         summary = point.tuned.results.summary()
         assert column == pytest.approx(summary["test_loss"].to_numpy())
-        shortest = point.tuned.results.probes.query("arm == 'gossip'").groupby("seed")["bytes_sent"].max().min()
-        assert axes.get_lines()[0].get_xdata()[-1] == shortest
+        mean_end = point.tuned.results.probes.query("arm == 'gossip'").groupby("seed")["bytes_sent"].max().mean()
+        assert axes.get_lines()[0].get_xdata()[-1] == pytest.approx(mean_end)
     default = tuned.plot()
     assert default.get_figwidth() == 6.75
     assert default.axes[0].title.get_fontsize() == figure.axes[0].title.get_fontsize()

@@ -352,7 +352,8 @@ def test_weights_of_another_run_are_rejected(tmp_path: Path, monkeypatch: pytest
     monkeypatch.chdir(tmp_path)
     links = tmp_path / "links.csv"
     links.write_text("0,1\n1,2\n2,3\n3,0\n")
-    arms = {"push": {"algorithm": ALGORITHMS["gosgd_push"]}, "dpsgd": {"algorithm": ALGORITHMS["dpsgd"]}}
+    overlapping = {"name": "dpsgd", "order": "combine_then_adapt"}
+    arms = {"push": {"algorithm": ALGORITHMS["gosgd_push"]}, "dpsgd": {"algorithm": overlapping}}
     topology = {"name": "edge_list", "file": "links.csv"}
     network = {"latency_s": 0.01, "bandwidth_bytes_per_s": None}
     results = gossim.run(scenario(arms=arms, topology=topology, network=network, until={"time_s": 3.0}), out="run")

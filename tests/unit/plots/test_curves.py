@@ -54,9 +54,12 @@ def test_loss_against_steps_is_the_mean_of_interpolated_seeds(
     by_seed = curves(learned, arm)
     ends = {seed: curve.index[-1] for seed, curve in by_seed.items()}
     shortest = min(ends, key=lambda seed: ends[seed])
-    assert points[-1, 0] == ends[shortest]
-    assert sorted(set(points[:, 0])) == sorted(set(by_seed[shortest].index))
-    for x, y in points:
+    if len(set(ends.values())) > 1:  # the last point is then the mean of the seeds' ends
+        final = [np.mean(list(ends.values())), np.mean([curve.iloc[-1] for curve in by_seed.values()])]
+        np.testing.assert_allclose(points[-1], final)
+    shared = points[points[:, 0] <= ends[shortest]]
+    assert sorted(set(shared[:, 0])) == sorted(set(by_seed[shortest].index))
+    for x, y in shared:
         values = []
         for curve in by_seed.values():
             curve = curve[~curve.index.duplicated(keep="last")]
@@ -113,12 +116,12 @@ def test_curves_over_steps_agree_with_hand_arithmetic() -> None:
     axes: Any = figure_of(results, "loss_by_steps").axes[0]
     (above,) = axes.child_axes
     points = line(results, axes, "arm")
-    np.testing.assert_allclose(points, [[0.0, 8.0], [1.0, (4 + 6) / 2], [2.0, (2 + 4) / 2]])
-    assert bands(axes) == [(2.0, 8.0)]
-    assert axes.get_xlim() == (0, 2)
+    np.testing.assert_allclose(points, [[0.0, 8.0], [1.0, (4 + 6) / 2], [2.0, (2 + 4) / 2], [(2 + 5) / 2, (2 + 1) / 2]])
+    assert bands(axes) == [(1.0, 8.0)]
+    assert axes.get_xlim() == (0, 3.5)
     assert above.get_xlabel() == "gradient steps of all 4 workers together"
     axes.figure.draw_without_rendering()
-    assert above.get_xlim() == (0, 8)
+    assert above.get_xlim() == (0, 14)
     assert axes.get_xlabel() == "mean gradient steps per worker\nlines: mean; band: lowest to highest of 2 seeds"
 
 
@@ -141,7 +144,7 @@ def test_an_interrupted_seed_does_not_cut_off_the_complete_ones() -> None:
     results = made_up(losses, ended)
     for curves_by in (by_time, by_steps):
         together = curves_by(results, results.probes, "test_loss").groupby(["arm", "seed"])["test_loss"].agg(list)
-        assert together.to_dict() == {("a", 0): [4.0, 2.0, 1.0], ("b", 0): [4.0, 2.0], ("b", 1): [4.0, 3.0]}
+        assert together.to_dict() == {("a", 0): [4.0, 2.0, 1.0], ("b", 0): [4.0, 2.0, 1.0], ("b", 1): [4.0, 3.0, 3.0]}
 
 
 def test_arms_that_diverged_are_named_in_figures_and_on_the_page() -> None:

@@ -292,5 +292,7 @@ def test_the_first_of_workers_that_return_together_is_drawn_at_random(name: str)
         while not world.finished and not any(worker.takes_part and world.clock.now_s > 2 for worker in world.workers):
             world.clock.step()
         firsts[next(worker.index for worker in world.workers if worker.takes_part)] += 1
-    assert within_five_errors([firsts[m] for m in range(3)], 60, 1 / 3)
-    assert len(firsts) == 3
+
+    tied = {1, 2} if name == "allreduce" else {0, 1, 2}  # worker 0 has failed early, and so has taken fewer means
+    assert within_five_errors([firsts[m] for m in tied], 60, 1 / len(tied))
+    assert firsts.keys() == tied

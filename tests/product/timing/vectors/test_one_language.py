@@ -222,7 +222,7 @@ def forgets_to_assign(w):
 def assigns_another_name(w):
     while True:
         w.step((yield from w.compute_gradient()))
-        w.X = yield from w.gossip(w.x)
+        w.params = yield from w.gossip(w.x)
 
 
 def draws_globally(w):
@@ -239,7 +239,7 @@ def draws_from_numpy(w):
     ("worker", "said"),
     [
         (forgets_to_assign, r"test_one_language.py, line \d+: the result of `w.gossip"),
-        (assigns_another_name, r"test_one_language.py, line \d+: `w.X = …` has no effect"),
+        (assigns_another_name, r"test_one_language.py, line \d+: `w.params = …` has no effect"),
         (draws_globally, "draw from `w.rng`"),
         (draws_from_numpy, "draw from `w.rng`"),
     ],
