@@ -297,7 +297,7 @@ def test_the_ring_of_an_allreduce_is_drawn_and_can_be_cut(page):
     page.page.press("#cursor", "End")
     assert "All are waiting for the link 0–1." in page.text("#story")
 
-    page.open("lesson=straggler&everything=1&backup=1&click=stop_3_5")
+    page.open("lesson=straggler&everything=1&backup=1&click=stop_3_5&t=9")
     assert drawn_links(page) == ring | {"link-2-4"}
 
 
