@@ -14,6 +14,8 @@ def real_run_warnings(arms: Mapping[str, Arm]) -> list[str]:
     messages = []
     if arms:
         messages.append("the real network is used instead of the scenario's latency and bandwidth")
+    if any(arm.until.steps for arm in arms.values()):
+        messages.append("a real run ends with the last of `until.steps`, before the communication of that round")
     for name, arm in arms.items():
         groups = groups_of(arm.algorithm, arm)
         are_plain = (g.collective.name in ("ring", "ring_events", "gloo") and g.collective.in_front for g in groups)

@@ -71,22 +71,24 @@ def test_real_parameters_match_the_replay(case):
 
 
 class FreeRide(gossim.Algorithm):
-    """Averages with messages that claim to have no bytes."""
+    """Averages with messages that claim to have no bytes. It ends by itself, so that no clock changes its numbers."""
 
     def worker(self, w):
-        while True:
+        for _ in range(4):
             yield from w.local_steps(1)
             w.x = yield from w.gossip(w.x, size_bytes=0)
 
 
 @pytest.mark.system
-def test_a_receiver_can_read_the_vector_of_a_message_without_bytes():
+def test_a_receiver_can_read_the_vector_of_a_message_without_bytes(caplog):
     arms = {"arm": {"algorithm": FreeRide()}}
-    settings = scenario(**QUICK, workers=2, arms=arms, until={"steps": 4})
+    settings = scenario(**QUICK, workers=2, arms=arms, until={"steps": 5})
     real = gossim.run(settings, real=True, verify=True)
     simulated = gossim.run(settings)
+    assert real.probes["gradient_steps"].iloc[-1] == 8
     assert real.probes["train_loss"].iloc[-1] == pytest.approx(simulated.probes["train_loss"].iloc[-1], rel=1e-12)
     assert "sent beyond" in str(real.manifest["runs"])
+    assert "before the communication of that round" in caplog.text
 
 
 @pytest.mark.system
