@@ -1,9 +1,13 @@
 const dark = matchMedia("(prefers-color-scheme: dark)")
 const style = name => getComputedStyle(document.documentElement).getPropertyValue(name).trim()
 
+// With a higher limit, the labels of a logarithmic axis overlap in a small chart.
+const MAX_TICKS = {log: 3, linear: 8}
+
 function look(figure) {
   const axis = old => ({...old, automargin: true, gridcolor: style("--grid"), linecolor: style("--soft"),
-    zerolinecolor: style("--soft"), exponentformat: "power", nticks: 8, title: {...old?.title, standoff: 10}})
+    zerolinecolor: style("--soft"), exponentformat: "power", nticks: MAX_TICKS[old?.type ?? "linear"],
+    title: {...old?.title, standoff: 10}})
   return {...figure.layout, xaxis: axis(figure.layout.xaxis), yaxis: axis(figure.layout.yaxis),
     paper_bgcolor: "rgba(0,0,0,0)", plot_bgcolor: "rgba(0,0,0,0)", margin: {l: 60, r: 15, t: 10, b: 45},
     font: {size: 15, color: style("--text"), family: "system-ui, DejaVu Sans, sans-serif"},
@@ -11,11 +15,11 @@ function look(figure) {
     showlegend: false}
 }
 
-// The ticks that come with a figure suit only its whole range. With a higher nticks, logarithmic labels overlap.
+// The ticks that come with a figure suit only its whole range.
 function adaptTicks(box) {
   const {tickvals, tickmode, autorange} = box.layout.yaxis
   const wanted = autorange ? "array" : "auto"
-  if (tickvals && tickmode !== wanted) Plotly.relayout(box, {"yaxis.tickmode": wanted, "yaxis.nticks": 3})
+  if (tickvals && tickmode !== wanted) Plotly.relayout(box, {"yaxis.tickmode": wanted})
 }
 
 let cursorTime = 0

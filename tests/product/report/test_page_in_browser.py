@@ -189,6 +189,23 @@ def test_axe_finds_no_serious_fault_and_nothing_scrolls_sideways(opened: Opened)
     assert not opened.wrong
 
 
+LABELS = """() => [...document.querySelectorAll(".plot")].map(plot =>
+  [...plot.querySelectorAll(".ytick text")].map(label => label.getBoundingClientRect().toJSON()))"""
+
+
+def test_the_labels_of_a_narrow_logarithmic_axis_do_not_overlap_on_a_phone(browser: Browser, tmp_path: Path) -> None:
+    scenario = gossim.load("straggler").override({"until.time_s": 30, "repeats": 2})
+    gossim.run(scenario).report(tmp_path / "report.html")
+    opened = Opened(browser, tmp_path / "report.html", width=360)
+    charts = opened.page.evaluate(LABELS)
+    opened.context.close()
+
+    assert all(charts)
+    for labels in charts:
+        for lower, upper in itertools.pairwise(labels):
+            assert lower["top"] - upper["top"] > 0.8 * upper["height"]
+
+
 @pytest.mark.slow
 def test_colours_follow_the_scheme(opened: Opened) -> None:
     page = opened.page
