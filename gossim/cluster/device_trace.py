@@ -47,13 +47,10 @@ class Trace(FromFile):
 
     Attributes:
         file: The path of the CSV file with one row per worker.
-        ms_per_sample: The name of the column with the milliseconds per sample. If you use another column, either
-            include its unit in its name, or give the unit in `units`.
-        upload_bits_per_s: The name of the column with the upload rates in bits per second. If you use another column,
-            either include its unit in its name, or give the unit in `units`.
-        download_bits_per_s: The name of the column with the download rates in bits per second. If you use another
-            column, either include its unit in its name, or give the unit in `units`.
-        units: The units of columns that have no unit in their name, such as `{upload_bits_per_s: Mbit/s}`.
+        ms_per_sample: The name of the column with the milliseconds per sample.
+        upload_bits_per_s: The name of the column with the upload rates in bits per second.
+        download_bits_per_s: The name of the column with the download rates in bits per second.
+        units: The units of other columns that have no unit in their name, such as `{upload_bits_per_s: Mbit/s}`.
         samples_per_gradient: The number of samples per gradient; null means the problem's batch_size.
     """
 

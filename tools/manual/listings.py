@@ -6,6 +6,7 @@ Run this file to write the pages on keys, worker methods, figures, columns, limi
 import ast
 import inspect
 import re
+from collections import Counter
 from collections.abc import Callable, Collection
 from pathlib import Path
 
@@ -31,6 +32,7 @@ from gossim.tables import columns
 
 ROOT = Path(__file__).resolve().parents[2]
 API = ROOT / "docs" / "reference" / "api"
+MIN_SHARING = 3
 HELP = "<!-- the help of each command -->"
 
 KEYS_INTRODUCTION = """\
@@ -65,6 +67,8 @@ COLUMNS_INTRODUCTION = """\
 Below, x_m is the parameter vector of worker m, and mean(x) is the mean of these vectors. Distances have the same unit
 as the parameters. A **node** is a worker or a parameter server. With M workers, the server has the index M. A worker is
 **active** unless it is down, recovering, faulty, or left out of the current round by a server.
+
+Every table begins with `arm` and `seed`. These columns are shared:
 """
 
 LIMITS_INTRODUCTION = """\
@@ -168,11 +172,23 @@ def figure_table() -> str:
     return table(["figure", "shows"], rows)
 
 
+def column_table(fields: list[columns.Column]) -> str:
+    return table(["column", "unit", "meaning"], [[f"`{field.name}`", field.unit, field.meaning] for field in fields])
+
+
 def column_tables() -> str:
-    sections = []
-    for name, fields in {**columns.TABLES, **columns.DERIVED}.items():
-        rows = [[f"`{column.name}`", column.unit, column.meaning] for column in fields]
-        sections.append(f"## {name}\n\n" + table(["column", "unit", "meaning"], rows))
+    """Describe the columns of each table. Those that several tables share are described once, at the top."""
+    tables = {**columns.TABLES, **columns.DERIVED}
+    counts = Counter(field for fields in tables.values() for field in fields)
+    shared = [field for field, count in counts.items() if count >= MIN_SHARING]
+
+    sections = [column_table(shared)]
+    for name, fields in tables.items():
+        parts = [f"## {name}\n"]
+        if further := [f"`{field.name}`" for field in fields[2:] if field in shared]:
+            parts.append(f"Shared: {', '.join(further)}.\n")
+        parts.append(column_table([field for field in fields if field not in shared]))
+        sections.append("\n".join(parts))
     return "\n".join(sections)
 
 

@@ -28,8 +28,7 @@ from gossim.cli.catalogue import scenario_sections
 
 ROOT = Path(__file__).resolve().parents[2]
 LISTINGS = runpy.run_path(str(Path(__file__).with_name("listings.py")))  # hooks have no package
-MIN_SHARING = 3
-SHARED_INTRODUCTION = "Several entries have these **shared keys**. Each entry gives its own default."
+SHARED_INTRODUCTION = "Several entries on this page have these **shared keys**. Each entry gives its own default."
 PLACE = re.compile(r"^<!-- (each of|each file of|one:|whole:) (.+?)(?: as (.+))? -->(?:\n+[- ] .*)*$", re.MULTILINE)
 
 
@@ -47,30 +46,35 @@ def meanings_of(thing: Any) -> dict[str, str]:
     return {key: key_meaning(thing, key) for key in keys(thing)}
 
 
-def shared_meanings(things: Iterable[Any]) -> dict[str, str]:
-    """Return the meaning of each key that several entries of a registry share, so that a page explains it once."""
-    counts = Counter(pair for thing in things for pair in meanings_of(thing).items())
-    shared: dict[str, str] = {}
-    for (key, text), count in counts.most_common():
-        if count >= MIN_SHARING:
-            shared.setdefault(key, text)
-    return shared
+class SharedKeys:
+    """The keys that several entries of a page share, so that the page explains each of them once."""
+
+    def __init__(self) -> None:
+        self._meanings: dict[str, str] = {}
+
+    def introduce(self, things: Iterable[Any]) -> str:
+        """Return the table of the keys that these entries share, and that no earlier table has. It may be empty."""
+        counts = Counter(pair for thing in things for pair in meanings_of(thing).items())
+        new: dict[str, str] = {}
+        for (key, text), count in counts.most_common():
+            if count >= LISTINGS["MIN_SHARING"] and key not in self._meanings:
+                new.setdefault(key, text)
+        if not new:
+            return ""
+
+        self._meanings |= new
+        rows = [[f"`{key}`", LISTINGS["one_line"](text)] for key, text in new.items()]
+        return f"{SHARED_INTRODUCTION}\n\n" + LISTINGS["table"](["key", "meaning"], rows)
+
+    def of(self, thing: Any) -> list[str]:
+        """Return the keys of an entry that the page has explained."""
+        return [key for key, text in meanings_of(thing).items() if text == self._meanings.get(key)]
 
 
-def keys_with(meanings: dict[str, str], thing: Any) -> list[str]:
-    """Return the keys of an entry that have these meanings."""
-    return [key for key, text in meanings_of(thing).items() if text == meanings.get(key)]
-
-
-def shared_table(meanings: dict[str, str]) -> str:
-    rows = [[f"`{key}`", LISTINGS["one_line"](text)] for key, text in meanings.items()]
-    return f"{SHARED_INTRODUCTION}\n\n" + LISTINGS["table"](["key", "meaning"], rows)
-
-
-def registry(things: dict[str, Any], level: int) -> str:
-    shared = shared_meanings(things.values())
-    parts = [shared_table(shared)] if shared else []
-    parts += [member(name, thing, level, keys_with(shared, thing)) for name, thing in things.items()]
+def registry(things: dict[str, Any], level: int, shared: SharedKeys) -> str:
+    table = shared.introduce(things.values())
+    parts = [table] if table else []
+    parts += [member(name, thing, level, shared.of(thing)) for name, thing in things.items()]
     return "\n".join(parts)
 
 
@@ -89,13 +93,15 @@ def files(package: ModuleType, level: int) -> str:
 
 
 def on_page_markdown(markdown: str, **_: object) -> str:
+    shared = SharedKeys()
+
     def expanded(place: re.Match) -> str:
         kind, path, name = place.groups()
         level = 3 if "\n## " in markdown[: place.start()] else 2
         if kind == "whole:":
             return f"::: {path}\n    options: {name or {}}\n"
         if kind == "each of":
-            return registry(resolve_name(path), level)
+            return registry(resolve_name(path), level, shared)
         return files(resolve_name(path), level) if kind == "each file of" else member(name, resolve_name(path), level)
 
     return PLACE.sub(expanded, markdown)
@@ -116,6 +122,7 @@ def link(name: str, thing: Any, with_keys: bool, shared: Collection[str]) -> str
 
 def with_lists(markdown: str) -> str:
     """Return a page with the current list after each marker."""
+    shared = SharedKeys()
 
     def listed(place: re.Match) -> str:
         kind, path, name = place.groups()
@@ -125,9 +132,9 @@ def with_lists(markdown: str) -> str:
         elif kind != "each of":
             things = {name if kind == "one:" else path: things}
 
-        shared = shared_meanings(things.values())
-        items = ["\n- " + indent(shared_table(shared), "  ").strip()] if shared else []
-        items += [link(key, thing, kind != "whole:", keys_with(shared, thing)) for key, thing in things.items()]
+        table = shared.introduce(things.values())
+        items = ["\n- " + indent(table, "  ").strip()] if table else []
+        items += [link(key, thing, kind != "whole:", shared.of(thing)) for key, thing in things.items()]
         return place[0].partition("\n")[0] + "".join(items)
 
     return PLACE.sub(listed, markdown)
