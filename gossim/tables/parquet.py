@@ -158,7 +158,8 @@ def _scenario_mismatches(name: str, frame: pd.DataFrame, scenario: Scenario) -> 
     yield from (f"there is no arm {arm!r}" for arm in frame["arm"].unique() if arm not in scenario.arms)
     seeds = frame["seed"].unique()
     yield from (f"there is no seed {seed}" for seed in seeds if int(seed) not in scenario.seeds)
-    if name not in ("probes", "logs") and "worker" in frame:  # servers also log
+    # Servers also log, and an arm with fewer workers than sites is scored on every site.
+    if name not in ("probes", "logs", "sites") and "worker" in frame:
         of_workers = (
             frame[frame["activity"] != "message"] if "activity" in frame else frame
         )  # servers also send messages

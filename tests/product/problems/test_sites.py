@@ -195,3 +195,9 @@ def test_the_figure_has_the_gains_with_the_smallest_site_first():
 def test_another_partition_ends_the_sites(workers):
     results = run(described({"ddp": "allreduce"}, data={"name": sites, "partition": "disjoint"}, workers=workers))
     assert results.sites.empty
+
+
+def test_a_run_opens_again_if_an_arm_has_fewer_workers_than_sites(tmp_path):
+    results = run(described({"ddp": "allreduce", "pooled": {"algorithm": "sgd", "workers": 1}}), out=tmp_path / "run")
+    assert results.sites.query("arm == 'pooled'")["site"].unique().tolist() == list(SIZES)
+    assert gossim.Results.open(tmp_path / "run").sites.equals(results.sites)
