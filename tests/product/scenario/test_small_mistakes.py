@@ -36,3 +36,12 @@ def test_a_long_unknown_metric_is_shortened():
 def test_gossip_without_steps_warns_although_no_time_passes(caplog):
     gossim.run(AVERAGING | {"workers": 10, "topology": "ring", "arms": [Lazy]}, jobs=1)
     assert "has not computed a gradient in over 2,000 rounds" in caplog.text
+
+
+@pytest.mark.parametrize(("batch_size", "epochs", "warning"), [(300, 10, "allowed 6 of 10"), (4, 21, None)])
+def test_a_limit_in_epochs_warns_only_if_rounding_loses_periods(batch_size, epochs, warning, caplog):
+    """A worker has 359 samples, so its epoch is rounded up from 1.2 to 2 steps, or from 89.8 to 90."""
+    problem = {"model": "logistic", "data": "digits", "batch_size": batch_size}
+    scenario = {"workers": 4, "until": {"epochs": epochs}, "problem": problem, "optimizer": {"learning_rate": 0.1}}
+    gossim.run(scenario | {"arms": [{"name": "local_sgd", "period": "1 epoch"}]}, gradients=False, jobs=1)
+    assert warning in caplog.text if warning else "until.epochs allowed" not in caplog.text
