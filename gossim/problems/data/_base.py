@@ -114,7 +114,8 @@ class DataSpec(Frozen):
             x = np.asarray(x, torch_type(x.dtype))
         columns = {name: values[kept] for name, values in data.columns.items()}
         validation = subset(x, held), subset(y, held)
-        data = replace(data, sites=_with_held_out(data.sites, np.arange(len(y))[held]))
+        if data.sites:  # otherwise, there may be too many samples to list their indices
+            data = replace(data, sites=_with_held_out(data.sites, np.arange(len(y))[held]))
         data = data.keeping(kept) if self.lists_given_rows else data
         return replace(data, train_x=subset(x, kept), train_y=subset(y, kept), columns=columns, validation=validation)
 
