@@ -116,7 +116,8 @@ class Audit:
             assert not self.is_significant
             return
         cells = frame.filter(regex="^ ?vs ").iloc[:, 0]
-        win, loss = ("lower", "higher") if self.is_slower else ("faster|better", "slower|worse")
+        is_neutral = self.is_slower or self.measure == "mean_consensus_distance"
+        win, loss = ("lower", "higher") if is_neutral else ("faster|better", "slower|worse")
         assert bool(re.search(win, cells[self.good]) or re.search(loss, cells[self.poor])) == self.is_significant
         assert not re.search(loss, cells[self.good])
 
