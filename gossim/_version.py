@@ -1,3 +1,3 @@
 """The version of gossim. The build reads it from this file."""
 
-__version__ = "0.25.0.dev0"
+__version__ = "0.25.0"
